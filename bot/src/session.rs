@@ -21,6 +21,8 @@ use crate::refusal::Refusal;
 const PAUSE: Duration = Duration::from_secs(2);
 /// Pause while the account is locked, or another process uses the device.
 const LONG_PAUSE: Duration = Duration::from_secs(10);
+/// Time between two searches for messages that have disappeared.
+const ERASE_EVERY: Duration = Duration::from_secs(60 * 60);
 /// Close code of a connection that another one of the same device has replaced.
 const REPLACED: u16 = 4305;
 /// Maximum number of events in one transaction.
@@ -104,6 +106,7 @@ async fn attempt(bot: &Arc<Bot>) -> Result<Infallible, End> {
         tokio::select! {
             ended = receive(bot, &session, events, notices) => ended,
             failure = outbound::keep(bot) => Err(failure.into()),
+            ended = erase_disappeared(bot, &session.encryption) => ended,
         }
     };
     let Err(end) = ended.await;
@@ -158,6 +161,17 @@ fn start_encryption(bot: &Bot, client: &Client) -> Result<(Encryption, Receiver<
     })
 }
 
+/// Erases disappearing messages by the cluster's time, because the event about them can expire.
+async fn erase_disappeared(bot: &Bot, encryption: &Encryption) -> Result<Infallible, End> {
+    loop {
+        if let Some(now) = encryption.cluster_time().await {
+            let now_ms = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
+            bot.store.with(|tables| tables.erase_disappeared(now_ms))?;
+        }
+        tokio::time::sleep(ERASE_EVERY).await;
+    }
+}
+
 /// Passes events to `inbound`, and acknowledges them when their results are on disk.
 async fn receive(
     bot: &Bot,
@@ -173,8 +187,8 @@ async fn receive(
             count = events.recv_many(&mut batch, BATCH) => if count == 0 { return Err(End::Closed) },
             Some(notice) = notices.recv() => inbound.take_notice(notice).await?,
             Some(warning) = &mut next_warning => {
-                let ReaderWarning { conv, unannounced, with_other_keys, .. } = warning;
-                tracing::warn!(conv, ?unannounced, ?with_other_keys, "unexpected readers");
+                let ReaderWarning { conv, unannounced, with_other_keys, while_away, .. } = warning;
+                tracing::warn!(conv, ?unannounced, ?with_other_keys, while_away, "unexpected readers");
                 next_warning.set(session.encryption.next_warning());
             }
             Some(Gap { conversations, is_complete, .. }) = &mut next_gap => {

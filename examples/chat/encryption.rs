@@ -78,10 +78,11 @@ async fn report_gaps(encryption: Encryption, moments: mpsc::Sender<Moment>) {
 }
 
 fn warning_text(warning: &ReaderWarning) -> String {
-    let ReaderWarning { conv, unannounced, with_other_keys, .. } = warning;
-    let readers = unannounced
-        .iter()
-        .map(|user| format!("{user} can read {conv}, and no addition was announced"));
+    let ReaderWarning { conv, unannounced, with_other_keys, while_away, .. } = warning;
+    let readers = unannounced.iter().map(|user| match while_away {
+        true => format!("{user} joined {conv} while this device was away"),
+        false => format!("{user} can read {conv}, and no addition was announced"),
+    });
     let keys = with_other_keys
         .iter()
         .map(|user| format!("an unknown device can read {conv} as {user}: /verify {user}"));

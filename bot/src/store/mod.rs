@@ -12,11 +12,13 @@
 //! | `content` | text, file, poll and buttons of a message |
 //! | `records` | messages in both directions, with the queue and the updates |
 //! | `files` | content of each `file_id` |
+//! | `expiries` | end of disappearing messages |
 //! | `held` | messages that wait for their text, or for the owner |
 //! | `migration` | conversion of older versions |
 
 pub(crate) mod chats;
 pub(crate) mod content;
+mod expiries;
 mod files;
 pub(crate) mod held;
 mod ids;

@@ -233,6 +233,7 @@ impl Tables {
         if let Some(mid) = &record.mid {
             self.put(&MIDS, mid, &record.id)?;
         }
+        self.index_expiry(record)?;
         self.put(&RECORDS, &number(record.id), record)
     }
 
@@ -382,7 +383,10 @@ impl Tables {
     /// Deletes the content and the update of a message that was erased for everyone.
     pub(crate) fn erase(&self, mid: &str) -> Stored<()> {
         self.release(mid)?;
-        let Some(record) = self.record_of_mid(mid)? else { return Ok(()) };
+        self.record_of_mid(mid)?.map_or(Ok(()), |record| self.erase_record(record))
+    }
+
+    pub(super) fn erase_record(&self, record: Record) -> Stored<()> {
         self.remove(&UPDATES, &number(record.id))?;
         if record.state == State::Received {
             self.drop_files(record.id)?;

@@ -15,12 +15,21 @@ use super::{EncryptionState, Notice};
 const EARLIER: &str = ".earlier";
 /// Longest pause of the task. Events end it earlier.
 const PAUSE_MAX: Duration = Duration::from_secs(60 * 60);
+/// Time until another attempt to load the privacy settings.
+const PRIVACY_AGAIN: Duration = Duration::from_secs(10);
 /// Maximum time to send a request or an answer. Its device asks again later.
 const SEND_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// Time without progress after which the transfer of a file ends.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Maximum size of an answer in a file, in bytes. A small file can have a very long content.
 const ANSWER_MAX: usize = 256 * 1024 * 1024;
+
+enum Step {
+    /// Load the blocks, and the strangers among these users.
+    LoadPrivacy(Vec<String>),
+    Run(Task),
+    Wait,
+}
 
 /// Carries out the tasks of the rules until the application drops the encryption.
 pub(super) async fn keep(shared: Weak<EncryptionState>, mut registered: watch::Receiver<bool>) {
@@ -30,18 +39,28 @@ pub(super) async fn keep(shared: Weak<EncryptionState>, mut registered: watch::R
     }
     while let Some(strong) = shared.upgrade() {
         let running = strong.tasks.clone().read_owned().await;
-        let next = match strong.change(|rules| rules.next_task(strong.now())) {
-            Ok(Some(Task::Load { mid, file })) => {
+        let now = strong.now();
+        let step = strong.change(|rules| match rules.privacy_need(now) {
+            Some(users) => Step::LoadPrivacy(users),
+            None => rules.next_task(now).map_or(Step::Wait, Step::Run),
+        });
+        let next = match step {
+            Ok(Step::LoadPrivacy(users)) => {
+                let Err(fault) = strong.load_privacy(&users).await else { continue };
+                tracing::debug!(%fault, "privacy settings not loaded: requests and answers wait");
+                Some(strong.now() + PRIVACY_AGAIN)
+            }
+            Ok(Step::Run(Task::Load { mid, file })) => {
                 strong.load_answer(&mid, &file).await;
                 continue;
             }
-            Ok(Some(task)) => {
+            Ok(Step::Run(task)) => {
                 // A conversation that has to wait delays no other one.
                 let sent = tokio::time::timeout(SEND_TIMEOUT, send(strong, task));
                 tokio::spawn(async move { drop((sent.await, running)) });
                 continue;
             }
-            Ok(None) => strong.lock().rules().next_task_at(),
+            Ok(Step::Wait) => strong.lock().rules().next_task_at(),
             Err(fault) => {
                 strong.notify(Notice::Failed(fault.message));
                 None
@@ -97,7 +116,7 @@ impl EncryptionState {
         }
         let lines = content.ok().and_then(|BoundedWriter(bytes)| String::from_utf8(bytes).ok());
         let now = self.now();
-        if let Err(fault) = self.change(|rules| rules.learn_file(mid, lines.as_deref(), now)) {
+        if let Err(fault) = self.erase(|rules| rules.learn_file(mid, lines.as_deref(), now)) {
             self.notify(Notice::Failed(fault.message));
         }
     }

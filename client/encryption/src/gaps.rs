@@ -1,6 +1,6 @@
 //! Gaps: messages and invitations that the nodes have deleted before this device got them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ const CANDIDATES_MAX: usize = 8;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Gap {
-    /// Conversations in which messages are missing.
+    /// Conversations in which messages, erasures or group changes are missing.
     pub conversations: Vec<String>,
     /// Whether the nodes know all of them. Otherwise messages can be missing in any conversation.
     pub is_complete: bool,
@@ -35,6 +35,9 @@ struct Trimmed {
     n: u64,
     since: u64,
     conversations: Vec<TrimmedConversation>,
+    /// Conversations with deleted erasures or group changes.
+    #[serde(default)]
+    changes: Vec<TrimmedConversation>,
 }
 
 #[derive(Deserialize)]
@@ -119,7 +122,7 @@ impl EncryptionState {
     async fn take_gap(&self) -> Result<Option<Gap>, Fault> {
         let Some(after) = self.lock().rules().gap_after() else { return Ok(None) };
         let path = format!("/v1/trimmed?after={after}");
-        let Trimmed { n, since, conversations } =
+        let Trimmed { n, since, conversations, changes } =
             match self.directory.call(Method::GET, &path, None).await {
                 Err(fault) if fault.code == "not_found" => Trimmed::default(),
                 answer => answer?,
@@ -130,7 +133,9 @@ impl EncryptionState {
             }
             rules.gap_reported();
         })?;
-        let conversations: Vec<String> = conversations.into_iter().map(|it| it.conv).collect();
+        let mut seen = BTreeSet::new();
+        let named = conversations.into_iter().chain(changes).map(|it| it.conv);
+        let conversations = named.filter(|conv| seen.insert(conv.clone())).collect();
         let gap = Gap { conversations, is_complete: since <= after };
         Ok(Some(gap).filter(|gap| !gap.conversations.is_empty() || !gap.is_complete))
     }

@@ -22,7 +22,11 @@ impl Encryption {
     /// A message gets the `reply_to`, the `ttl_s` and the origin of an import that its sender has
     /// encrypted. Pass all events, also those without a number: they end the keys of removed devices.
     pub async fn open(&self, event: Event) -> Option<(Event, Protection)> {
+        let is_own = matches!(event, Event::Sent { .. });
         let opened = self.0.open(event).await;
+        if is_own && self.0.lock().rules().holds_answers() {
+            self.0.work.notify_one();
+        }
         if self.0.lock().rules().has_unchecked_readers() {
             self.0.regrouped.notify_one();
         }
@@ -88,10 +92,7 @@ impl EncryptionState {
                 protection?
             }
             Event::Erased { erased, .. } => {
-                let forgotten = self.erase(|rules| rules.keep_erasure(&erased.mid, self.now()));
-                if let Err(fault) = forgotten {
-                    self.notify(Notice::Failed(fault.message));
-                }
+                self.forget(|rules| rules.keep_erasure_in(&erased.conv, &erased.mid, self.now()));
                 Protection::None
             }
             Event::Group { change, .. } => {
@@ -112,6 +113,7 @@ impl EncryptionState {
         match event {
             Event::Connected { n, .. } => {
                 self.record(Rules::disconnected);
+                self.set_connected(true);
                 // Changes of groups may have been missed.
                 self.groups.lock().unwrap_or_else(PoisonError::into_inner).clear();
                 self.invitations.clear();
@@ -120,13 +122,14 @@ impl EncryptionState {
                 if let Some(epoch) = &epoch {
                     self.record(|rules| rules.delivery_starts(epoch, *n, self.now()));
                     self.skipped.notify_one();
+                    self.returned.notify_one();
                 }
                 *self.epoch.lock().unwrap_or_else(PoisonError::into_inner) = epoch;
             }
             Event::Receipt { receipt: Receipt { by: Some(user), .. }, .. }
                 if self.lock().rules().waits_for(user) =>
             {
-                self.record(|rules| rules.heard_from(user));
+                self.record(|rules| rules.heard_at(user, self.now()));
                 self.work.notify_one();
             }
             Event::Fresh { reason, .. } if reason != "unknown_epoch" => {
@@ -139,11 +142,19 @@ impl EncryptionState {
                 self.record(|rules| {
                     rules.delivered(*n);
                     rules.caught_up(self.now());
+                    rules.privacy_changed();
                 });
                 self.invitations.clear();
                 self.work.notify_one();
             }
-            Event::Disconnected { .. } => self.record(Rules::disconnected),
+            Event::Signal { ev, .. } if ev == "changed" => {
+                self.record(Rules::privacy_changed);
+                self.work.notify_one();
+            }
+            Event::Disconnected { .. } => {
+                self.record(Rules::disconnected);
+                self.set_connected(false);
+            }
             _ => {}
         }
     }
@@ -167,8 +178,15 @@ impl EncryptionState {
     }
 
     /// Changes the rules, and tells the application of a failure.
-    fn record(&self, change: impl FnOnce(&mut Rules)) {
+    pub(super) fn record(&self, change: impl FnOnce(&mut Rules)) {
         if let Err(fault) = self.change(change) {
+            self.notify(Notice::Failed(fault.message));
+        }
+    }
+
+    /// Like `record`, and removes deleted contents from the file.
+    fn forget(&self, change: impl FnOnce(&mut Rules)) {
+        if let Err(fault) = self.erase(change) {
             self.notify(Notice::Failed(fault.message));
         }
     }
@@ -180,7 +198,7 @@ impl EncryptionState {
             return;
         }
         let now = self.now();
-        let forgotten = self.erase(|rules| {
+        self.forget(|rules| {
             rules.keep_deletions(body, *n, now);
             for deletion in &deletions {
                 match deletion {
@@ -191,9 +209,6 @@ impl EncryptionState {
                 }
             }
         });
-        if let Err(fault) = forgotten {
-            self.notify(Notice::Failed(fault.message));
-        }
     }
 
     /// Checks the device chain, and then the backup, after a message of the own user about them.
@@ -296,6 +311,10 @@ impl EncryptionState {
                 None
             }
             Ok(Ok((kind, ..))) if SILENT.contains(&kind.as_str()) => {
+                // The answer can have had erasures.
+                if kind == ".earlier" && *from == self.user() {
+                    self.forget(|_| {});
+                }
                 self.work.notify_one();
                 None
             }
@@ -377,6 +396,8 @@ fn open(
         Opened::Unreadable(Unreadable::NoKey) => {
             if rules.ask_for_silent(incoming, header.reply_to.as_deref(), now) {
                 rules.keep_message(filled(header, "mls", ""), now);
+            } else if header.reply_to.is_none() {
+                rules.ask_once(incoming, now);
             }
         }
         Opened::Unreadable(_) | Opened::Needs(_) => {}

@@ -14,8 +14,10 @@
 //! | `gate`, `turns` | entry and order of the messages to send |
 //! | `outbound`, `inbound` | encryption and decryption of messages |
 //! | `readers` | warnings about unexpected readers |
+//! | `absences` | members who have joined while this device was away |
 //! | `large_groups` | size of a group, and the choice to encrypt it |
 //! | `earlier_messages` | requests for unreadable messages, and the answers |
+//! | `privacy` | blocks and strangers, which limit those |
 //! | `gaps` | deleted messages, and the kept invitations |
 //! | `bots` | calls for programs that run without a person |
 //! | `backup` | recovery codes, and the backup on the nodes |
@@ -23,6 +25,7 @@
 //! | `directory`, `batches` | HTTP calls |
 //! | `clock`, `cluster_clock` | time of this device, and of the cluster |
 
+mod absences;
 mod backup;
 mod batches;
 mod bots;
@@ -37,12 +40,14 @@ mod inbound;
 mod key_supply;
 mod large_groups;
 mod outbound;
+mod privacy;
 mod readers;
 mod roles;
 mod turns;
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
@@ -165,6 +170,10 @@ struct EncryptionState {
     work: Arc<Notify>,
     /// Tells the task in `readers` to look for work.
     regrouped: Arc<Notify>,
+    /// Tells the task in `absences` to look for work.
+    returned: Arc<Notify>,
+    /// Whether the client has a connection.
+    is_connected: AtomicBool,
     /// Tells the application that a warning may wait.
     warned: Arc<Notify>,
     /// Tells the application that a gap may wait.
@@ -206,6 +215,8 @@ impl Encryption {
             connected: Arc::default(),
             work: Arc::default(),
             regrouped: Arc::default(),
+            returned: Arc::default(),
+            is_connected: AtomicBool::new(false),
             warned: Arc::default(),
             skipped: Arc::default(),
             invitations: gaps::LoadedInvitations::default(),
@@ -216,9 +227,21 @@ impl Encryption {
         tokio::spawn(devices::keep(Arc::downgrade(&shared)));
         let registered = shared.registered.subscribe();
         tokio::spawn(earlier_messages::keep(Arc::downgrade(&shared), registered));
+        tokio::spawn(absences::record(Arc::downgrade(&shared)));
+        tokio::spawn(absences::list(Arc::downgrade(&shared)));
         tokio::spawn(readers::keep(Arc::downgrade(&shared)));
         tokio::spawn(backup::keep(Arc::downgrade(&shared), shared.backup.work.clone()));
         Ok((Self(shared), for_application))
+    }
+
+    /// Asks a node for the cluster's time since the Unix epoch. Waits while none can be reached, and
+    /// returns `None` after a refusal.
+    ///
+    /// Delete your copies of disappearing messages by this time: the event `Erased` can expire, and
+    /// the clock of the device can be wrong.
+    pub async fn cluster_time(&self) -> Option<Duration> {
+        self.0.wait_until_registered().await;
+        self.0.read_clock().await.then(|| self.0.now())
     }
 
     /// Returns the protection of the next message in a conversation.

@@ -29,6 +29,12 @@ pub(super) struct Audience {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct AudienceRef(pub(super) String, u64);
 
+impl AudienceRef {
+    pub(super) const fn at(&self) -> Duration {
+        Duration::from_millis(self.1)
+    }
+}
+
 impl Rules {
     /// Records the readers of an own message. `devices` are the members of its MLS group.
     pub(super) fn record_audience(

@@ -133,7 +133,7 @@ impl Rules {
         self.exclude_if_writer(user);
         if user == self.user {
             self.renew_removed_key();
-            self.judge_own_chain();
+            self.judge_own_chain(now);
         } else if result.is_ok() {
             self.note_ends(user, &before, entries, now);
         }

@@ -1,7 +1,6 @@
 //! Earlier answers: hands out messages to devices that cannot decrypt them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -34,16 +33,19 @@ const ALL_AGAIN: Duration = Duration::from_secs(10 * 60);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Request {
     conv: String,
-    user: String,
+    pub(super) user: String,
     device: String,
     /// Ids of the messages. `None` for all.
-    mids: Option<BTreeSet<String>>,
+    pub(super) mids: Option<BTreeSet<String>>,
     /// Messages that other devices have handed out.
     answered: BTreeSet<String>,
     /// Time at which the cluster has accepted the request.
     pub(super) at: Duration,
     /// Time at which this device answers.
     pub(super) due: Duration,
+    /// Whether the answer waits until this user writes in the group of its messages.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_held: bool,
 }
 
 /// Content of a request. It has one of the fields.
@@ -65,7 +67,7 @@ impl Rules {
         now: Duration,
     ) {
         let is_own = incoming.from == self.user;
-        let mids = match serde_json::from_str(body) {
+        let mut mids = match serde_json::from_str(body) {
             Ok(RequestContent { all: true, .. }) if is_own => None,
             Ok(RequestContent { all: false, mids }) if (1..=IDS_MAX).contains(&mids.len()) => {
                 Some(mids)
@@ -76,11 +78,15 @@ impl Rules {
         for group in self.groups.values_mut() {
             group.left_out.remove(&name_of(incoming.from, device));
         }
-        let mut devices = self.active_devices(&self.user);
-        devices.retain(|name| !(is_own && name == device));
-        devices.sort();
-        let turn = devices.iter().take_while(|name| **name != self.device).count();
-        let wait = TURN * u32::try_from(turn).unwrap_or(u32::MAX);
+        match &mut mids {
+            None => self.earlier.own_device_arrived(),
+            Some(mids) if !is_own => self.narrow_request(incoming.from, mids),
+            Some(_) => {}
+        }
+        if mids.as_ref().is_some_and(BTreeSet::is_empty) {
+            return;
+        }
+        let wait = self.turn(is_own.then_some(device));
         let is_late = now.saturating_sub(incoming.at) > LATE && self.has_other_devices();
         let request = Request {
             conv: incoming.conv.to_owned(),
@@ -90,8 +96,37 @@ impl Rules {
             answered: BTreeSet::new(),
             at: incoming.at,
             due: now + wait + if is_late { CATCH_UP } else { Duration::ZERO },
+            is_held: false,
         };
         self.earlier.requests.insert(incoming.mid.to_owned(), request);
+    }
+
+    /// Returns the time that this device leaves to the user's other ones, except an asking one.
+    pub(super) fn turn(&self, asking: Option<&str>) -> Duration {
+        let devices = self.active_devices(&self.user);
+        let before = devices.iter().filter(|it| **it < self.device && Some(it.as_str()) != asking);
+        TURN * u32::try_from(before.count()).unwrap_or(u32::MAX)
+    }
+
+    /// Leaves the own user's messages in the request of another user, because each member gets the
+    /// requests in a group. Takes them out of that user's earlier requests, which can wait for weeks.
+    fn narrow_request(&mut self, user: &str, mids: &mut BTreeSet<String>) {
+        let is_own = |from: Option<&String>| from.is_none_or(|from| *from == self.user);
+        let kept = self.messages.values().filter(|kept| is_own(kept.from.as_ref()));
+        let kept: BTreeSet<&String> = kept.filter_map(|kept| kept.mid.as_ref()).collect();
+        let earlier = &mut self.earlier;
+        mids.retain(|mid| {
+            kept.contains(mid)
+                || earlier.contents.get(mid).is_some_and(|it| it.audience.is_some())
+                || earlier.missing.get(mid).is_some_and(|it| it.from == self.user)
+        });
+        earlier.requests.retain(|_, request| {
+            let Some(asked) = request.mids.as_mut().filter(|_| request.user == user) else {
+                return true;
+            };
+            asked.retain(|mid| !mids.contains(mid));
+            !asked.is_empty()
+        });
     }
 
     /// Records that another device of this user has handed out messages to `user`.
@@ -137,10 +172,10 @@ impl Rules {
             }
             let mid = mid.clone();
             let request = self.earlier.requests.remove(&mid)?;
-            if self.has_ended(&request.user) {
+            if self.has_ended(&request.user) || self.is_blocked(&request.user) {
                 continue;
             }
-            let messages = self.handed_out(&request, now);
+            let messages = self.hold_back(&mid, &request, self.handed_out(&request, now), now);
             if messages.is_empty() {
                 continue;
             }
@@ -150,7 +185,13 @@ impl Rules {
                     let answered =
                         messages.iter().map(|one| (key(&request.user, &one.mid), request.at));
                     self.earlier.answered.extend(answered);
-                    self.renew_soon(&request.user, &messages);
+                    self.renew_for_answer(
+                        &request.user,
+                        &request.device,
+                        request.at,
+                        &messages,
+                        now,
+                    );
                 }
             }
             let conv = format!("u:{}", request.user);
@@ -160,23 +201,6 @@ impl Rules {
             }
             let lines = messages.iter().map(|message| json!(message).to_string() + "\n").collect();
             return Some(Task::SendFile { conv, lines });
-        }
-    }
-
-    /// Lets the next messages begin new groups. The asking device has no keys for these messages, and
-    /// perhaps none for the answer.
-    fn renew_soon(&mut self, user: &str, messages: &[AnswerMessage]) {
-        let is_handed = |kept: &&Arc<Kept>| {
-            kept.mid.as_ref().is_some_and(|mid| messages.iter().any(|one| one.mid == *mid))
-        };
-        let handed = self.messages.values().filter(is_handed);
-        let groups = messages.iter().filter_map(|one| one.origin.conv.as_ref());
-        let groups = groups.filter(|conv| conv.starts_with("g:"));
-        let streams = handed.map(|kept| &kept.stream).chain(groups).map(|it| self.own_stream(it));
-        let answers = stream(&format!("u:{user}"), &self.user, &self.user);
-        let streams: BTreeSet<String> = streams.chain([answers]).collect();
-        for group in self.groups.values_mut().filter(|group| streams.contains(&group.stream)) {
-            group.made_at = Duration::ZERO;
         }
     }
 
@@ -191,7 +215,9 @@ impl Rules {
         }
         let withheld = self.trust.get(&request.user).and_then(|it| it.withheld_up_to.as_deref());
         let withheld = withheld.map(str::to_owned).max(self.log.lost_at.map(first_id));
+        let outdated = self.edits_of_disappeared(now);
         let is_wanted = |mid: &str| match &request.mids {
+            _ if outdated.contains(mid) => false,
             _ if request.answered.contains(mid) || Some(mid) <= withheld.as_deref() => false,
             Some(mids) => mids.contains(mid) && !is_again(&key(&request.user, mid), AGAIN),
             None => true,
@@ -232,10 +258,13 @@ impl Rules {
                 unknown: unknown.clone(),
             });
         let mut contacts = if request.mids.is_none() { self.contact_entries() } else { Vec::new() };
+        contacts.extend(self.chain_start_entry().filter(|_| request.mids.is_none()));
         contacts.retain(|contact| !request.answered.contains(&contact.mid));
         // `split_answer` keeps the last lines.
         let audiences = audiences.into_iter().filter_map(|id| self.audience_entry(id));
-        handed.chain(audiences).chain(contacts).collect()
+        let erasures = self.erasure_entries().filter(|_| request.mids.is_none());
+        let erasures = erasures.filter(|erasure| !request.answered.contains(&erasure.mid));
+        erasures.chain(handed).chain(audiences).chain(contacts).collect()
     }
 
     fn own_origin(&self, conv: String) -> Origin {

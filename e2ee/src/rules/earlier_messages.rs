@@ -6,12 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::audiences::AudienceRef;
 use super::backup::BACKUP;
 use super::earlier_answers::Request;
 use super::kinds::{Kind, SILENT};
+use super::missed_changes::CHANGES;
+use super::presence_guard::Privacy;
 use super::roles::Rights;
 use super::{
     Approval, Incoming, KEPT, Kept, Opened, Rules, SavedMessage, UnknownFields, Unreadable,
@@ -27,15 +29,10 @@ pub(super) const EARLIER: &str = ".earlier";
 const ABOUT_KEYS: [&str; 5] = [".welcome", ".device", MISSING, EARLIER, BACKUP];
 
 /// Time in which unreadable messages are collected for one request.
-const COLLECTED: Duration = Duration::from_secs(2);
+pub(super) const COLLECTED: Duration = Duration::from_secs(2);
 /// Time in which an answer with all messages is likely to arrive. Until then, single messages are not
 /// requested.
 const ALL_ARRIVE: Duration = Duration::from_secs(30);
-/// Pauses after the first requests for one message, in seconds.
-const ASK_AGAIN: [u64; 3] = [60, 10 * 60, 60 * 60];
-/// Shortest and longest pause after the later requests, in seconds. Each is twice the one before.
-/// These requests also wait until the author is heard from, for at most 30 days.
-const ASK_LATER: (u64, u64) = (60 * 60, 24 * 60 * 60);
 /// Number of messages that are requested for more than 30 days. The oldest one gives way.
 const OLD_MISSING_MAX: usize = 2_000;
 /// Maximum number of messages in a request.
@@ -99,6 +96,8 @@ pub struct Readable {
 pub(super) struct Earlier {
     /// Time at which this device has asked for all messages of its user.
     pub(super) asked_all: Option<Duration>,
+    /// Time at which this device has first met an unreadable silent message without a target.
+    pub(super) first_unreadable: Option<Duration>,
     /// Unreadable messages by id.
     pub(super) missing: BTreeMap<String, MissingMessage>,
     /// Contents from other devices, by the id of the message.
@@ -113,27 +112,45 @@ pub(super) struct Earlier {
     pub(super) answered: BTreeMap<String, Duration>,
     #[serde(skip)]
     pub(super) readable: Vec<Readable>,
+    #[serde(skip)]
+    pub(super) privacy: Privacy,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts of a stored format")]
 pub(super) struct MissingMessage {
-    conv: String,
-    from: String,
+    pub(super) conv: String,
+    pub(super) from: String,
     /// Number of requests for the message.
-    asked: usize,
+    pub(super) asked: usize,
     /// Earliest time of the next request.
-    due: Duration,
+    pub(super) due: Duration,
     /// Whether the author was heard from since the last request.
     #[serde(default)]
-    is_heard: bool,
+    pub(super) is_heard: bool,
+    /// Number of requests that hearing from the author has caused.
+    #[serde(default)]
+    pub(super) prompts: usize,
+    /// Whether the last request could not go to the author.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_unasked: bool,
+    /// Whether the message is too old for the user's chain.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_out_of_reach: bool,
+    /// Whether an extra request to the user's other devices is due.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) asks_own_devices: bool,
     /// Id of the message that this silent one is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    target: Option<String>,
+    pub(super) target: Option<String>,
     /// Time at which the message disappears, or 30 days after its arrival.
-    until: Duration,
+    pub(super) until: Duration,
     /// Whether the requests continue after `until`.
     #[serde(default)]
-    stays: bool,
+    pub(super) stays: bool,
+    /// Whether there is only one request, and only a timer or an edit counts as its answer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_once: bool,
     /// Whether the outer kind is silent.
     #[serde(default)]
     is_silent: bool,
@@ -142,40 +159,16 @@ pub(super) struct MissingMessage {
     rights: Rights,
     /// Whether this user has left the group since, and so cannot know if the sender is a member.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    is_direct: bool,
+    pub(super) is_direct: bool,
 }
 
 impl MissingMessage {
     /// Returns whether a content of this kind would have counted when the message arrived.
-    fn admits(&self, kind: Kind) -> bool {
-        (!self.is_silent || kind.fits_into(SILENT)) && self.rights.permit(kind)
-    }
-
-    /// Returns the pause after the last request.
-    fn pause(&self) -> Duration {
-        let index = self.asked.saturating_sub(1);
-        let doublings = index.saturating_sub(ASK_AGAIN.len()).min(8);
-        let later = (ASK_LATER.0 << doublings).min(ASK_LATER.1);
-        Duration::from_secs(ASK_AGAIN.get(index).copied().unwrap_or(later))
-    }
-
-    fn waits_for_author(&self) -> bool {
-        self.asked > ASK_AGAIN.len() && !self.is_heard
-    }
-
-    fn next_request(&self) -> Duration {
-        let wait = KEPT.saturating_sub(self.pause());
-        if self.waits_for_author() { self.due + wait } else { self.due }
-    }
-
-    /// Returns the entry in `places` of a request in a conversation, if the message needs one.
-    fn place(&self, asked_in: &str) -> Option<Value> {
-        let conv = (self.conv != asked_in).then_some(("conv", &self.conv));
-        let target = self.target.as_ref().map(|target| ("target", target));
-        let fields = conv.into_iter().chain(target);
-        let place: Map<_, _> =
-            fields.map(|(name, value)| (name.to_owned(), json!(value))).collect();
-        (!place.is_empty()).then(|| place.into())
+    fn admits(&self, name: &str) -> bool {
+        let kind = Kind::of(name);
+        (!self.is_silent || kind.fits_into(SILENT))
+            && (!self.is_once || CHANGES.contains(&name))
+            && self.rights.permit(kind)
     }
 }
 
@@ -331,20 +324,14 @@ impl Rules {
         let files = self.earlier.files.values().map(|file| file.due);
         let requests = self.earlier.requests.values().filter(|_| !self.is_behind());
         let requests = requests.map(|request| request.due);
-        let has_others = self.has_other_devices();
-        let missing = self.earlier.missing.values();
-        let missing = missing.filter(|missing| self.can_ask(missing, has_others));
-        all.into_iter()
-            .chain(files)
-            .chain(requests)
-            .chain(missing.map(MissingMessage::next_request))
-            .min()
+        all.into_iter().chain(files).chain(requests).chain(self.next_request_at()).min()
     }
 
     /// Asks for an unreadable message of the kind `.mls`, if it can be an edit, a vote or a reaction.
     /// `target` is its `reply_to`. Returns whether its content is awaited.
     ///
-    /// Silent messages without a target and without a timer are those of the encryption itself.
+    /// Silent messages without a target and without a timer are mostly those of the encryption
+    /// itself: see [`Rules::ask_once`].
     pub fn ask_for_silent(
         &mut self,
         incoming: &Incoming<'_>,
@@ -365,21 +352,6 @@ impl Rules {
     #[must_use]
     pub fn is_awaited(&self, mid: &str) -> bool {
         self.earlier.missing.contains_key(mid)
-    }
-
-    /// Returns whether a request waits for [`Rules::heard_from`] with this user.
-    #[must_use]
-    pub fn waits_for(&self, user: &str) -> bool {
-        self.earlier.missing.values().any(|it| it.from == user && it.waits_for_author())
-    }
-
-    /// Records that a device of a user was online. Call it for a receipt. [`Rules::open`] does so for
-    /// each decrypted message.
-    pub fn heard_from(&mut self, user: &str) {
-        let missing = self.earlier.missing.values_mut();
-        missing
-            .filter(|it| it.from == user && it.waits_for_author())
-            .for_each(|it| it.is_heard = true);
     }
 
     /// Returns messages that other devices have made readable since the last call.
@@ -446,6 +418,7 @@ impl Rules {
                 edits: None,
                 awaits_place: false,
                 audience,
+                group: None,
                 until,
             };
             let opened = super::inbound::content_of(&kept);
@@ -459,23 +432,26 @@ impl Rules {
         Opened::Unreadable(Unreadable::NoKey)
     }
 
-    fn add_missing(&mut self, incoming: &Incoming<'_>, target: Option<&str>, now: Duration) {
+    pub(super) fn add_missing(
+        &mut self,
+        incoming: &Incoming<'_>,
+        target: Option<&str>,
+        now: Duration,
+    ) {
         let until = incoming.end(&UnknownFields::default());
         if now <= until && !self.earlier.is_erased(incoming.mid) {
             let all_arrive = self.earlier.asked_all.unwrap_or_default() + ALL_ARRIVE;
             let missing = MissingMessage {
                 conv: incoming.conv.to_owned(),
                 from: incoming.from.to_owned(),
-                asked: 0,
                 due: all_arrive.max(now + COLLECTED),
-                is_heard: false,
                 target: target.filter(|it| it.len() <= MID_MAX).map(str::to_owned),
                 until,
                 // A program must not carry out a command after months.
                 stays: incoming.ttl.is_none() && !self.is_unattended,
                 is_silent: incoming.kind == SILENT,
                 rights: self.roles.rights(incoming.conv, incoming.from),
-                is_direct: false,
+                ..MissingMessage::default()
             };
             self.earlier.missing.entry(incoming.mid.to_owned()).or_insert(missing);
         }
@@ -509,7 +485,9 @@ impl Rules {
         if from == self.user {
             self.answered_by_other(from, &messages, now);
             self.take_contacts(messages.iter().filter_map(|it| it.extra.as_ref()), now);
+            self.take_chain_start(messages.iter().filter_map(|it| it.extra.as_ref()));
             self.take_audiences(messages.iter().filter_map(|it| it.extra.as_ref()));
+            self.take_erasures(messages.iter().filter_map(|it| it.extra.as_ref()), now);
         }
         self.keep_contents(from, messages, now);
     }
@@ -538,7 +516,7 @@ impl Rules {
             if !is_trusted || is_known || is_deleted || is_moved || !is_message {
                 continue;
             }
-            if missing.is_some_and(|it| !it.admits(Kind::of(&kind))) {
+            if missing.is_some_and(|it| !it.admits(&kind)) {
                 earlier.forget(&mid, now);
                 continue;
             }
@@ -602,47 +580,10 @@ impl Rules {
         Some(Task::Send { conv: format!("u:{}", self.user), kind: MISSING, body })
     }
 
-    /// Asks for the unreadable messages of one conversation.
-    fn ask(&mut self, now: Duration) -> Option<Task> {
-        let has_others = self.has_other_devices();
-        let can_ask = |missing: &&MissingMessage| self.can_ask(missing, has_others);
-        let next = self.earlier.missing.values().filter(can_ask).min_by_key(|it| it.next_request());
-        let conv = self.asked_in(next.filter(|next| next.next_request() <= now)?);
-        let is_asked = |(_, missing): &(&String, &MissingMessage)| {
-            missing.next_request() <= now + COLLECTED
-                && self.can_ask(missing, has_others)
-                && self.asked_in(missing) == conv
-        };
-        let asked = self.earlier.missing.iter().filter(is_asked).take(IDS_MAX);
-        let mids: Vec<String> = asked.map(|(mid, _)| mid.clone()).collect();
-        let mut request = json!({"mids": mids});
-        for mid in &mids {
-            let Some(missing) = self.earlier.missing.get_mut(mid) else { continue };
-            missing.asked += 1;
-            (missing.due, missing.is_heard) = (now + missing.pause(), false);
-            if let Some(place) = missing.place(&conv) {
-                request["places"][mid] = place;
-            }
-        }
-        Some(Task::Send { conv, kind: MISSING, body: request.to_string() })
-    }
-
-    fn can_ask(&self, missing: &MissingMessage, has_other_devices: bool) -> bool {
-        self.can_be_invited() && (missing.from != self.user || has_other_devices)
-    }
-
     /// Returns whether the nodes have key packages of this device. Without them, it cannot read an
     /// answer.
-    fn can_be_invited(&self) -> bool {
+    pub(super) fn can_be_invited(&self) -> bool {
         self.upload.is_none() && !self.packages.is_empty()
-    }
-
-    /// Returns the conversation in which this device asks for a message.
-    fn asked_in(&self, missing: &MissingMessage) -> String {
-        let MissingMessage { conv, from, .. } = missing;
-        let is_apart = missing.is_direct || self.is_apart(conv, from);
-        let is_direct = *from == self.user || is_apart || self.is_writer(from);
-        if is_direct { format!("u:{from}") } else { conv.clone() }
     }
 
     pub(super) fn has_other_devices(&self) -> bool {

@@ -31,10 +31,12 @@ impl Rules {
     /// is loaded.
     ///
     /// Another epoch means that the cluster was restored, and may have lost invitations. So the next
-    /// message of each conversation begins a new group. The present groups stay readable.
+    /// message of each conversation begins a new group, unless the new log has brought one. The
+    /// present groups stay readable.
     pub fn learn_epoch(&mut self, epoch: &str) {
         if self.epoch.replace(epoch.to_owned()).is_some_and(|known| known != epoch) {
-            self.groups.values_mut().for_each(|group| group.made_at = Duration::ZERO);
+            let earlier = self.groups.values_mut().filter(|it| it.epoch.as_deref() != Some(epoch));
+            earlier.for_each(|group| group.made_at = Duration::ZERO);
             (self.own.was_restored, self.own.may_begin) = (true, true);
             self.note_restore();
         }
@@ -165,7 +167,8 @@ impl Rules {
         invited: &[ValidPackage],
         now: Duration,
     ) -> Result<(), Refusal> {
-        let generation = self.generation_of(stream) + 1;
+        let unopened = self.renewals.unopened.get(stream).copied().unwrap_or(0);
+        let generation = self.generation_of(stream).max(unopened) + 1;
         let random = mls::random_digits()?;
         let id = format!("{stream}/{generation}/{random}");
         let created = mls::create(&id, identity(&self.identity_name(), &self.key), invited, now)?;
@@ -179,6 +182,7 @@ impl Rules {
             made_at: now,
             seen_at: None,
             replaced_at: None,
+            epoch: None,
         };
         if let Some(welcome) = created.welcome {
             // The invitation is a message of its own. So a user who deletes the first message does
@@ -217,7 +221,7 @@ impl Rules {
 
 impl MlsGroupState {
     /// Returns whether a device of this user is a member.
-    fn has_user(&self, user: &str) -> bool {
+    pub(super) fn has_user(&self, user: &str) -> bool {
         let next = self.members.range(name_of(user, "")..).next();
         next.is_some_and(|(name, _)| user_of(name) == user)
     }

@@ -182,6 +182,7 @@ impl Rules {
             made_at: now.min(incoming.at),
             seen_at: None,
             replaced_at: None,
+            epoch: self.log.epoch.clone(),
         };
         self.watch.joined(&id, incoming.conv, group.made_at, now);
         self.keep_joined(body, id, group, now);
@@ -215,6 +216,7 @@ impl Rules {
         let id = body.group().unwrap_or_default();
         let group = self.groups.get(&id).filter(|group| self.can_be_in(incoming, &group.stream));
         let Some(group) = group else {
+            self.note_unopened(incoming.conv, &id);
             return Opened::Unreadable(Unreadable::NoKey);
         };
         let Ok(decrypted) = mls::decrypt(&id, &group.secrets, body) else {
@@ -249,7 +251,10 @@ impl Rules {
             _ => {}
         }
         unknown.set_former_keys(signer == Signer::Ended);
-        self.heard_from(incoming.from);
+        // Two devices would otherwise keep each other asking.
+        if kind != MISSING && kind != INVITATION.0 {
+            self.heard_at(incoming.from, now);
+        }
         // This device does not know members without keys at the time of the message.
         let is_own = incoming.from == self.user;
         let members = is_own.then(|| users_of(&devices));
@@ -271,6 +276,7 @@ impl Rules {
             awaits_place: members.is_some(),
             members,
             audience: audience.flatten(),
+            group: is_own.then_some(id),
             until,
         };
         self.messages.insert(digest.to_owned(), Arc::new(kept));

@@ -57,6 +57,7 @@ impl Rules {
         }
         if n > log.n {
             (log.n, log.skipped_at) = (n, Some(now));
+            self.note_gap();
         }
     }
 
@@ -80,6 +81,7 @@ impl Rules {
     /// hands out no earlier message anymore.
     pub fn events_lost(&mut self) {
         self.log.lost_at = self.log.lost_at.max(self.log.skipped_at);
+        self.earlier.own_device_arrived();
         self.roles.forget();
     }
 

@@ -14,6 +14,10 @@ use super::{KEPT, Kept, Rules};
 
 /// Time for which other devices can encrypt for a member after its removal.
 const REMOVAL_LAG: Duration = Duration::from_secs(10 * 60);
+/// Number of additions that make a burst.
+const BURST_JOINS: usize = 3;
+/// Time in which they happen.
+const BURST_WITHIN: Duration = Duration::from_secs(5 * 60);
 
 /// Last change of a user's membership in a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,11 +48,17 @@ impl Rules {
         let users = self.unchanged_since(conv, users, now);
         self.change_memberships(conv, &users, &Membership::new(true, now, now));
         self.watch.added(conv, &users);
-        // A returning user can be in the present MLS group, and have missed its invitation.
-        let stream = self.own_stream(conv);
-        for group in self.groups.values_mut().filter(|group| group.stream == stream) {
-            group.made_at = Duration::ZERO;
-        }
+        self.renew_for_addition(conv, &users, now);
+    }
+
+    /// Returns whether users keep joining a group, so that a new generation would soon lack the next
+    /// one.
+    pub(super) fn has_join_burst(&self, conv: &str, now: Duration) -> bool {
+        let prefix = key(conv, "");
+        let members = self.memberships.iter().filter(|(key, _)| key.starts_with(&prefix));
+        let joins = members.filter(|(_, last)| last.is_member).map(|(_, last)| last.at);
+        let recent: BTreeSet<_> = joins.filter(|at| now.abs_diff(*at) < BURST_WITHIN).collect();
+        recent.len() >= BURST_JOINS
     }
 
     /// Records that users have left a group, or were removed. Call it like [`Rules::joined`].
@@ -105,6 +115,7 @@ impl Rules {
     /// member.
     pub fn placed(&mut self, conv: &str, mid: &str) {
         self.watch.placed(conv);
+        self.release_answers(mid);
         let is_it = |kept: &Kept| kept.stream == conv && kept.mid.as_deref() == Some(mid);
         let Some((digest, kept)) =
             self.messages.iter().find(|(_, kept)| kept.awaits_place && is_it(kept))

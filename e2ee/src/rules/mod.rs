@@ -10,13 +10,18 @@
 //!           random numbers.
 //! Fails by  a refusal with a text for the user.
 
+mod absence;
 mod audiences;
 mod backup;
+mod chain_start;
 mod devices;
+mod disappearance;
 mod earlier_answers;
 mod earlier_messages;
+mod earlier_questions;
 mod ended_chains;
 mod envelope;
+mod erasures;
 mod group_size;
 mod groups;
 mod inbound;
@@ -25,11 +30,14 @@ mod kinds;
 mod link_proofs;
 mod log_position;
 mod memberships;
+mod missed_changes;
 mod outbound;
 mod own_chain;
+mod presence_guard;
 mod reader_watch;
 mod readers;
 mod removed_devices;
+mod renewals;
 mod roles;
 mod state_diff;
 mod unattended;
@@ -103,6 +111,9 @@ pub struct Rules {
     ended: BTreeMap<String, Vec<ended_chains::EndedChain>>,
     /// MLS groups by id.
     groups: BTreeMap<String, MlsGroupState>,
+    /// Generations that this device, or an asking one, lacks.
+    #[serde(default)]
+    renewals: renewals::Renewals,
     /// Private keys of this device's key packages, by their reference.
     packages: BTreeMap<String, PackageKeys>,
     /// Key packages that no node has confirmed yet.
@@ -226,6 +237,9 @@ struct MlsGroupState {
     seen_at: Option<Duration>,
     /// Time since which a newer generation exists.
     replaced_at: Option<Duration>,
+    /// Epoch of the log that has brought the invitation of another device.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    epoch: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -273,6 +287,9 @@ struct Kept {
     /// Conversation and readers. Only for the user's own messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     audience: Option<AudienceRef>,
+    /// Id of the MLS group. Only for the user's own messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    group: Option<String>,
     /// Time at which the content is deleted.
     until: Duration,
 }
@@ -289,6 +306,7 @@ impl Rules {
             own: own_chain::OwnChains::default(),
             ended: BTreeMap::new(),
             groups: BTreeMap::new(),
+            renewals: renewals::Renewals::default(),
             packages: BTreeMap::new(),
             upload: None,
             messages: BTreeMap::new(),
@@ -342,8 +360,7 @@ impl Rules {
 
     /// Deletes the content of a message that was erased for everyone, with its edits.
     pub fn forget(&mut self, mid: &str, now: Duration) {
-        self.messages
-            .retain(|_, kept| ![kept.mid.as_deref(), kept.edits.as_deref()].contains(&Some(mid)));
+        self.messages.retain(|_, kept| ![kept.mid.as_deref(), kept.edited()].contains(&Some(mid)));
         self.earlier.forget(mid, now);
         self.backup.forget(mid);
     }
@@ -359,12 +376,14 @@ impl Rules {
     pub fn delete_old(&mut self, now: Duration) {
         let is_old = |since: Duration| now.saturating_sub(since) > KEPT;
         self.groups.retain(|_, group| !group.replaced_at.is_some_and(is_old));
+        self.delete_disappeared(now);
         self.messages.retain(|_, kept| now <= kept.until);
         let used = self.messages.values().filter_map(|kept| kept.members.as_ref());
         let used: BTreeSet<&String> = used.collect();
         self.members.retain(|key, _| used.contains(key));
         self.earlier.delete_old(now);
         self.delete_unused_audiences();
+        self.delete_old_renewals();
         self.delete_old_searches(now);
         self.watch.delete_old(now);
         self.leaving.retain(|_, seen| !is_old(*seen));

@@ -162,7 +162,7 @@ impl Rules {
             Err(step) => return Ok(step),
         };
         let (secrets, body) = self.encrypt(&id, &group.secrets, &content)?;
-        self.keep_group(id, MlsGroupState { secrets, ..group }, now);
+        self.keep_group(id.clone(), MlsGroupState { secrets, ..group }, now);
         self.encrypted.insert(outgoing.conv.to_owned());
         // This device cannot decrypt its own message.
         let members = self.keep_members(outgoing.conv, outgoing.members);
@@ -181,6 +181,7 @@ impl Rules {
             awaits_place: members.is_some(),
             members,
             audience: audience.flatten(),
+            group: Some(id),
             until: now + outgoing.ttl.unwrap_or(KEPT).min(KEPT),
         };
         self.messages.insert(digest(&body), Arc::new(kept));
@@ -191,11 +192,21 @@ impl Rules {
     /// types. Returns the next step as [`Rules::seal`] does, and `None` after the last one.
     ///
     /// The invitation to a group that was never encrypted waits for the message, because it would
-    /// encrypt the group for good.
+    /// encrypt the group for good. While users keep joining, the whole generation waits.
     ///
     /// # Errors
     /// The next message would be refused.
     pub fn prepare(
+        &mut self,
+        conv: &str,
+        members: &[String],
+        now: Duration,
+    ) -> Result<Option<Sealed>, Refusal> {
+        if self.has_join_burst(conv, now) { Ok(None) } else { self.next_step(conv, members, now) }
+    }
+
+    /// Returns the next step towards the generation for a message to a group.
+    fn next_step(
         &mut self,
         conv: &str,
         members: &[String],
@@ -222,7 +233,7 @@ impl Rules {
         now: Duration,
     ) -> Result<Option<Sealed>, Refusal> {
         let was_clear = self.encrypted.insert(conv.to_owned());
-        let step = self.prepare(conv, members, now);
+        let step = self.next_step(conv, members, now);
         if was_clear && !matches!(step, Ok(None | Some(Sealed::Invitation { .. }))) {
             self.encrypted.remove(conv);
         }
@@ -278,8 +289,11 @@ impl Rules {
             return;
         };
         if is_about_keys(&kept.kind) {
-            let digest = digest.clone();
+            let (digest, kept) = (digest.clone(), Arc::clone(kept));
             self.messages.remove(&digest);
+            if kept.kind == EARLIER {
+                self.answer_stored(&kept.stream);
+            }
             return;
         }
         let kept = Arc::make_mut(kept);

@@ -3,10 +3,12 @@
 //! Its key in that chain proves nothing: a node can replay old entries and requests for approval.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::Rules;
+use super::chain_start::ChainStart;
 use super::outbound::digest;
 use crate::chain::{Change, Entry};
 
@@ -23,6 +25,9 @@ pub(super) struct OwnChains {
     /// Whether it has begun no chain since the last one.
     #[serde(default)]
     pub(super) may_begin: bool,
+    /// Start of the newest chain whose time this device knows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) start: Option<ChainStart>,
 }
 
 impl Rules {
@@ -46,7 +51,7 @@ impl Rules {
 
     /// Follows a chain that this device has just begun, or a branch with all known removals, as a
     /// restore can cause it. Leaves any other replacement to the user.
-    pub(super) fn judge_own_chain(&mut self) {
+    pub(super) fn judge_own_chain(&mut self, now: Duration) {
         let Some(chain) = self.own_chain() else { return };
         let Some(first) = chain.first() else { return };
         let (entries, expected) = (chain.entries().to_vec(), &self.own.expected);
@@ -54,6 +59,9 @@ impl Rules {
         let is_branch = entries.first() == expected.first()
             && expected.iter().all(|entry| !entry.contains("\nremove ") || entries.contains(entry));
         let has_device = chain.key(&self.device) == Some(&self.key.public());
+        if has_device && is_begun {
+            self.own.start = entries.first().map(|first| ChainStart::new(first, now));
+        }
         let Some(trust) = self.trust.get_mut(&self.user) else { return };
         if has_device && (is_begun || is_branch) {
             (trust.entries, trust.new_keys) = (entries, false);

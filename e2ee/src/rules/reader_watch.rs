@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::absence::Absence;
 use super::groups::user_of;
 use super::{KEPT, Need, Rules};
 use crate::chain::{Change, Entry};
@@ -16,7 +17,8 @@ use crate::mls::Members;
 
 /// Time in which the event about a new member arrives.
 const EVENT_WAIT: Duration = Duration::from_secs(2);
-/// The same until an own invitation has its place in the log.
+/// The same until an own invitation has its place in the log, and until the members are loaded after
+/// an absence.
 const PLACE_WAIT: Duration = Duration::from_secs(60);
 /// The same while the log is not read to its end. A node can withhold that end.
 const BACKLOG_WAIT: Duration = Duration::from_secs(10 * 60);
@@ -35,6 +37,11 @@ pub struct ReaderWarning {
     pub unannounced: Vec<String>,
     /// Users in whose name a key can read it that their device chain lacks.
     pub with_other_keys: Vec<String>,
+    /// Whether the users in `unannounced` have joined while this device was away: it had no
+    /// connection for at least a week, has missed events, and found them among the members on its
+    /// return.
+    #[serde(default)]
+    pub while_away: bool,
 }
 
 /// Result of [`Rules::check_readers`].
@@ -57,6 +64,7 @@ pub(super) struct Watch {
     pub(super) unchecked: BTreeMap<String, Unchecked>,
     /// Times at which this device has first seen chains that may follow another one, by user.
     pub(super) restarts: BTreeMap<String, Duration>,
+    pub(super) absence: Absence,
     pub(super) warnings: Vec<ReaderWarning>,
     /// Time of the first comparison since the start of the program.
     #[serde(skip)]
@@ -69,6 +77,9 @@ pub(super) struct KnownReaders {
     announced: Option<BTreeSet<String>>,
     /// Users that had a warning, and such keys as `USER/KEY`.
     reported: BTreeSet<String>,
+    /// Members at the end of the last absence whom no event had added.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    joined_away: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,6 +90,13 @@ pub(super) struct Unchecked {
     /// Time at which this device has stored the group.
     seen: Duration,
     awaits_place: bool,
+}
+
+impl ReaderWarning {
+    fn empty(conv: &str) -> Self {
+        let (unannounced, with_other_keys) = (Vec::new(), Vec::new());
+        Self { conv: conv.to_owned(), unannounced, with_other_keys, while_away: false }
+    }
 }
 
 impl Watch {
@@ -107,9 +125,26 @@ impl Watch {
     }
 
     pub(super) fn removed(&mut self, conv: &str, users: &[String]) {
-        let Some(KnownReaders { announced, reported }) = self.known.get_mut(conv) else { return };
-        for known in announced.iter_mut().chain([reported]) {
+        let Some(KnownReaders { announced, reported, joined_away }) = self.known.get_mut(conv)
+        else {
+            return;
+        };
+        for known in announced.iter_mut().chain([reported, joined_away]) {
             known.retain(|user| !users.contains(user));
+        }
+    }
+
+    /// Returns the groups whose first members this device knows.
+    pub(super) fn known_groups(&self) -> impl Iterator<Item = &String> {
+        self.known.iter().filter(|(_, known)| known.announced.is_some()).map(|(conv, _)| conv)
+    }
+
+    /// Takes the members of a group at the end of an absence.
+    pub(super) fn joined_while_away(&mut self, conv: &str, members: &[String]) {
+        if let Some(KnownReaders { announced: Some(announced), joined_away, .. }) =
+            self.known.get_mut(conv)
+        {
+            *joined_away = members.iter().filter(|it| !announced.contains(*it)).cloned().collect();
         }
     }
 
@@ -128,13 +163,20 @@ impl Watch {
         found.into_iter().map(|(user, _)| user).collect()
     }
 
-    fn warn(&mut self, conv: &str, unannounced: Vec<String>, with_other_keys: Vec<String>) {
-        if !unannounced.is_empty() || !with_other_keys.is_empty() {
-            self.warnings.push(ReaderWarning {
-                conv: conv.to_owned(),
-                unannounced,
-                with_other_keys,
-            });
+    /// Warns of users whom no event has added. Users who have joined during an absence get a
+    /// separate warning.
+    fn warn_of_users(&mut self, conv: &str, users: Vec<String>) {
+        let joined = self.known.get(conv).map(|known| &known.joined_away);
+        let (away, others): (Vec<_>, Vec<_>) =
+            users.into_iter().partition(|user| joined.is_some_and(|it| it.contains(user)));
+        for (unannounced, while_away) in [(away, true), (others, false)] {
+            self.warn(ReaderWarning { unannounced, while_away, ..ReaderWarning::empty(conv) });
+        }
+    }
+
+    fn warn(&mut self, warning: ReaderWarning) {
+        if !warning.unannounced.is_empty() || !warning.with_other_keys.is_empty() {
+            self.warnings.push(warning);
             self.warnings.drain(..self.warnings.len().saturating_sub(WARNINGS_MAX));
         }
     }
@@ -161,9 +203,11 @@ impl Rules {
     /// [`Rules::take_warning`].
     pub fn check_readers(&mut self, now: Duration) -> ReaderCheck {
         let (started, live_since) = (*self.watch.started.get_or_insert(now), self.live_since);
+        let unlisted = self.watch.absence.unlisted.clone();
         let due_at = |it: &Unchecked| match live_since {
             Some(since) => {
-                it.seen.max(since) + if it.awaits_place { PLACE_WAIT } else { EVENT_WAIT }
+                let awaits_more = it.awaits_place || unlisted.contains(&it.conv);
+                it.seen.max(since) + if awaits_more { PLACE_WAIT } else { EVENT_WAIT }
             }
             None => it.seen.max(started) + BACKLOG_WAIT,
         };
@@ -236,7 +280,7 @@ impl Rules {
         let found = users.filter(|user| !is_explained(user));
         let unannounced =
             self.watch.unreported(conv, found.map(|it| (it.to_owned(), it.to_owned())).collect());
-        self.watch.warn(conv, unannounced, Vec::new());
+        self.watch.warn_of_users(conv, unannounced);
         Ok(())
     }
 
@@ -248,7 +292,7 @@ impl Rules {
             .map(|(user, key)| (user.to_owned(), format!("{user}/{key}")))
             .collect();
         let with_other_keys = self.watch.unreported(&unchecked.conv, leaves);
-        self.watch.warn(&unchecked.conv, Vec::new(), with_other_keys);
+        self.watch.warn(ReaderWarning { with_other_keys, ..ReaderWarning::empty(&unchecked.conv) });
         Ok(())
     }
 

@@ -20,6 +20,7 @@ impl Rules {
     pub fn caught_up(&mut self, now: Duration) {
         self.live_since = Some(now);
         self.log.caught_up(now);
+        self.watch.absence.awaits_gap = false;
         self.leaving.clear();
     }
 

@@ -85,6 +85,7 @@ impl Rules {
         let Self {
             user, device, key, trust, groups, packages, upload, messages, members, memberships, earlier,
             watch, leaving, backup, own, requests, encrypted, epoch, ended, audiences, log, roles,
+            renewals,
             live_since: _, chains: _, profiles: _, fetched: _, welcomes: _,
             never_clear_text: _, is_unattended: _, size_limits: _,
         } = self;
@@ -106,6 +107,8 @@ impl Rules {
             }
         }
         changes.map(&["groups"], &before, groups)?;
+        changes.map(&["renewals", "unopened"], &old.renewals.unopened, &renewals.unopened)?;
+        changes.map(&["renewals", "lost"], &old.renewals.lost, &renewals.lost)?;
         changes.map(&["packages"], &old.packages, packages)?;
         changes.field(&["upload"], &old.upload, upload)?;
         changes.map(&["messages"], &old.messages, messages)?;
@@ -164,19 +167,23 @@ impl LogPosition {
 
 impl Watch {
     fn changes_since(&self, old: &Self, changes: &mut Changes) -> Result {
-        let Self { known, unchecked, restarts, warnings, started: _ } = self;
+        let Self { known, unchecked, restarts, absence, warnings, started: _ } = self;
         changes.map(&["watch", "known"], &old.known, known)?;
         changes.map(&["watch", "unchecked"], &old.unchecked, unchecked)?;
         changes.map(&["watch", "restarts"], &old.restarts, restarts)?;
+        changes.field(&["watch", "absence"], &old.absence, absence)?;
         changes.field(&["watch", "warnings"], &old.warnings, warnings)
     }
 }
 
 impl Earlier {
     fn changes_since(&self, old: &Self, changes: &mut Changes) -> Result {
-        let Self { asked_all, missing, contents, files, erased, requests, answered, readable: _ } =
-            self;
+        #[rustfmt::skip]
+        let Self {
+            asked_all, first_unreadable, missing, contents, files, erased, requests, answered, readable: _, privacy: _,
+        } = self;
         changes.field(&["earlier", "asked_all"], &old.asked_all, asked_all)?;
+        changes.field(&["earlier", "first_unreadable"], &old.first_unreadable, first_unreadable)?;
         changes.map(&["earlier", "missing"], &old.missing, missing)?;
         changes.map(&["earlier", "contents"], &old.contents, contents)?;
         changes.map(&["earlier", "files"], &old.files, files)?;

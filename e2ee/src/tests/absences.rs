@@ -94,6 +94,31 @@ fn an_unreadable_edit_is_requested_with_its_target() {
     assert!(!bob.is_awaited(&edit.mid));
 }
 
+#[test]
+fn an_unreadable_silent_message_is_requested_once_and_only_a_change_counts() {
+    let mut world = World::new();
+    let [mut ann, mut bob] = world.devices(["ann/a", "bob/b"]);
+    let timer = r#"{"ttl_s":60}"#;
+    for (kind, body) in [(".timer", timer), (".press", "{}")] {
+        let letter = world.post(&mut ann, "u:bob", &[], kind, body);
+        assert_eq!(world.read_alone(&mut bob, &letter), None);
+        bob.ask_once(&incoming(&letter, "u:ann", world.now), world.now);
+    }
+    world.now += HOUR;
+    let [request] = &work(&mut world, &mut bob, &[])[..] else { panic!("not one request") };
+    let mut later = bob.clone().restarted();
+    world.tell_chain(&mut later, "bob");
+    let newer = Incoming { mid: "new", from: "ann", ..incoming(request, "u:ann", world.now) };
+    later.ask_once(&newer, world.now);
+    assert_eq!(later.next_task(world.now + 20 * DAY), None);
+
+    world.read(&mut ann, request).unwrap();
+    let [answer] = &work(&mut world, &mut ann, &[])[..] else { panic!("not one answer") };
+    world.read(&mut bob, answer).unwrap();
+    let bodies: Vec<String> = bob.take_readable().into_iter().map(|it| it.body).collect();
+    assert_eq!(bodies, [timer]);
+}
+
 /// Returns a new device of a user, with copies of these messages from another one.
 fn with_copies(world: &mut World, old: &mut Rules, letters: &[(&str, &DeliveredMessage)]) -> Rules {
     let mut new = world.device("ann", "0", std::slice::from_mut(old));

@@ -60,6 +60,41 @@ fn a_removed_key_counts_for_a_device_that_was_away_until_it_has_caught_up() {
 }
 
 #[test]
+fn a_reader_has_joined_while_away_only_after_a_gap_and_an_absence_by_the_own_clock() {
+    // Each case has the days of the connections, and the positions at which their delivery starts.
+    let cases: [(&[(u32, u64)], bool); 5] = [
+        (&[(35, 9)], true),
+        (&[(6, 9)], false),
+        (&[(5, 1), (10, 9)], false),
+        (&[(35, 1), (36, 9)], false),
+        (&[(35, 9), (40, 9), (45, 9)], false),
+    ];
+    for (connections, is_away) in cases {
+        let mut world = World::new();
+        let all = ["ann", "bob", "carl", "eve"];
+        let [mut ann, mut bob, ..] = world.devices(["ann/pc", "bob/pc", "carl/pc", "eve/pc"]);
+        bob.learn_members("g:G", &names(&all[..2]));
+        for (day, n) in [(0, 1)].iter().chain(connections) {
+            bob = bob.restarted();
+            bob.connected_at(*day * DAY);
+            bob.delivery_starts("first", *n, world.now);
+            bob.caught_up(world.now);
+        }
+        assert_eq!(bob.group_after_absence().is_some(), is_away, "{connections:?}");
+        bob.learn_members_after_absence("g:G", &names(&all[..3]));
+        let letter = world.send(&mut ann, "g:G", &all, "welcome");
+        world.read(&mut bob, &letter).unwrap();
+        let warnings = [warning(&mut world, &mut bob), bob.take_warning()].into_iter().flatten();
+        let found: Vec<_> = warnings.map(|it| (it.unannounced, it.while_away)).collect();
+        let expected = match is_away {
+            true => vec![(names(&["carl"]), true), (names(&["eve"]), false)],
+            false => vec![(names(&["carl", "eve"]), false)],
+        };
+        assert_eq!(found, expected, "{connections:?}");
+    }
+}
+
+#[test]
 fn a_removed_member_is_explained_only_in_keys_from_the_time_of_the_removal() {
     let mut world = World::new();
     let [mut ann, mut bob, _] = world.devices(["ann/phone", "bob/phone", "carl/phone"]);

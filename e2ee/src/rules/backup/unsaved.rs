@@ -13,6 +13,7 @@ use super::Backup;
 use super::contacts::Comparison;
 use crate::chain::Chain;
 use crate::rules::earlier_messages::{AnswerMessage, Origin, is_about_keys};
+use crate::rules::erasures::ERASURES_MAX;
 use crate::rules::outbound::digest;
 use crate::rules::{KEPT, Rules, UnknownFields};
 
@@ -148,13 +149,15 @@ impl Rules {
     /// Keeps the fact that a message was erased for everyone, and deletes its content.
     pub fn keep_erasure(&mut self, mid: &str, now: Duration) {
         self.forget(mid, now);
-        if self.backup.state(mid) != Some(&State::Disappearing) {
-            self.backup.insert(
-                format!("erased {mid}"),
-                State::Erasure(json!({"erased": mid})),
-                now,
-            );
+        if !self.backup.is_disappearing(mid) {
+            self.backup.insert(erasure_key(mid), State::Erasure(json!({"erased": mid})), now);
         }
+    }
+
+    /// Like [`Rules::keep_erasure`]. With the conversation, the user's other devices get it, too.
+    pub fn keep_erasure_in(&mut self, conv: &str, mid: &str, now: Duration) {
+        self.forget(mid, now);
+        self.backup.add_erasure(conv, mid, now);
     }
 
     /// Keeps the deletions of an own decrypted message of the kind `.delete`, at the position `n`.
@@ -249,9 +252,12 @@ impl Rules {
         let own = self.trust.get(&self.user);
         let own = own.and_then(|trust| Chain::verify(&self.user, &trust.entries).ok());
         let has_spare = own.is_some_and(|chain| chain.spares().next().is_some());
+        // Another device can return with the text after any time.
+        let erasures = self.backup.erasures().rev().take(ERASURES_MAX);
+        let erasures: BTreeSet<String> = erasures.map(|(mid, _)| erasure_key(mid)).collect();
         self.backup.unsaved.retain(|key, it| {
             let is_awaited = || it.is_due() || self.earlier.missing.contains_key(key);
-            now <= it.since + KEPT || (has_spare && is_awaited())
+            now <= it.since + KEPT || (has_spare && is_awaited()) || erasures.contains(key)
         });
     }
 
@@ -268,7 +274,8 @@ impl Rules {
         };
         let is_known = matches!(self.backup.state(&key), Some(State::Ready(_)));
         let is_gone = is_gone(&key) || message.target().is_some_and(is_gone);
-        if message.is_history() && !is_known && !is_gone {
+        // The end of a story or of a call's key must not count as an erasure.
+        if (message.is_history() || message.ttl_s.is_some()) && !is_known && !is_gone {
             let state = if message.ttl_s.is_some() { State::Disappearing } else { state(message) };
             self.backup.insert(key, state, now);
         }
@@ -301,6 +308,27 @@ impl Backup {
         }
     }
 
+    /// Returns whether a message of the last 30 days has a timer.
+    pub(in crate::rules) fn is_disappearing(&self, mid: &str) -> bool {
+        self.state(mid) == Some(&State::Disappearing)
+    }
+
+    /// Returns the id and the conversation of each erased message, oldest first.
+    pub(in crate::rules) fn erasures(&self) -> impl DoubleEndedIterator<Item = (&str, &str)> {
+        self.unsaved.values().filter_map(|unsaved| match &unsaved.state {
+            State::Erasure(line) => line["erased"].as_str().zip(line["conv"].as_str()),
+            _ => None,
+        })
+    }
+
+    /// Adds the line of an erasure, unless it is known.
+    pub(in crate::rules) fn add_erasure(&mut self, conv: &str, mid: &str, now: Duration) {
+        let line = State::Erasure(json!({"erased": mid, "conv": conv}));
+        if !self.is_disappearing(mid) && self.state(&erasure_key(mid)) != Some(&line) {
+            self.insert(erasure_key(mid), line, now);
+        }
+    }
+
     pub(in crate::rules) fn forget(&mut self, mid: &str) {
         self.remove_messages(|key, message| key == mid || message.target() == Some(mid));
     }
@@ -327,6 +355,10 @@ impl Backup {
             self.unsaved.pop_first();
         }
     }
+}
+
+fn erasure_key(mid: &str) -> String {
+    format!("erased {mid}")
 }
 
 pub(in crate::rules) fn millis(time: Duration) -> u64 {
