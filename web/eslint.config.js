@@ -70,7 +70,7 @@ const LAYERS = [
     "timer-keeper.js",
     "role-keeper.js",
   ],
-  ["file-keeper.js", "erase-requests.js", "attention.js"],
+  ["file-keeper.js", "erase-requests.js", "repeater.js", "attention.js"],
   ["talk.js", "connection.js", "archive.js", "queries.js", "report.js", "search.js", "message-port.js"],
   ["deletion-actions.js", "addressed-messages.js", "edit-drafts.js"],
   ["message-actions.js", "presses.js", "seal.js", "sign-in.js", "erasure.js", "group-readers.js"],
@@ -115,7 +115,7 @@ const layers = {
 };
 
 /** Tables of the messages. */
-const TABLE = "/^(messages|notes|erasures|talks|floors|revisions|cuts|deleted)$/";
+const TABLE = "/^(messages|notes|erasures|expiries|talks|floors|revisions|cuts|deleted)$/";
 const FOREIGN_TABLES = [
   `Property[key.name='table'] > Literal[value=${TABLE}]`,
   `BinaryExpression:matches([left.name='table'], [left.property.name='table']) > Literal[value=${TABLE}]`,

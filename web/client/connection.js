@@ -286,6 +286,8 @@ export class Wire {
   #answers = new Answers();
   /** Time by which the clock of this device was ahead of the last node's, in milliseconds. */
   clockAhead = 0;
+  /** Returns the last node's time. No change of the device's date moves it. @type {(() => number) | undefined} */
+  nodeClock;
 
   /**
    * @param {Session} session
@@ -453,6 +455,8 @@ export class Wire {
       if (this.#session.refusal) return;
       if (frame.ev === "hello") {
         this.clockAhead = Date.now() - frame.d.server_time_ms || 0;
+        const offset = frame.d.server_time_ms - performance.now();
+        this.nodeClock = Number.isFinite(offset) ? () => offset + performance.now() : undefined;
         this.#node = frame.d.node;
       }
       this.#cancelStandby?.();

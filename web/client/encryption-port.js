@@ -11,14 +11,17 @@ export { hashHere } from "./media/hash.js";
 export { atNode } from "./media/nodes.js";
 export { contentOf } from "./media/open.js";
 export { uploadFile } from "./media/upload.js";
-export { fetchPage, messagesOf } from "./message-port.js";
-export { gapsOf } from "./messages/gaps.js";
+export { erasuresOf, fetchPage, messagesOf } from "./message-port.js";
+export { readErasure } from "./messages/erasures.js";
+export { presentGapsOf } from "./messages/gaps.js";
 export { changedConversation, messageIn } from "./messages/notices.js";
 export { CONTENT_FIELDS, contentFieldsIn, editedFields, withoutContentFields } from "./model/content-fields.js";
 export { DELETE, readDeletion } from "./model/deletion.js";
 export { fileOf, toBase64url } from "./model/file.js";
 export { fitsInto, isEncryptedOnly, outerKindOf } from "./model/kinds.js";
 export { NICKNAMES, readNickname, replacesNickname } from "./model/nickname.js";
+export { EDITED, noticeBody, pointersIn } from "./model/repetition.js";
+export { withRight } from "./model/roles.js";
 export {
   LATE_FILE,
   attachmentOf,
@@ -49,17 +52,20 @@ export { WriteQueue } from "./storage/write-queue.js";
  * Part of the chat that the encryption uses.
  *
  * @typedef {Pick<import("./chat.js").Client, "call" | "conversations" | "data" | "leader" | "link" | "me" | "name"
- *   | "nodes" | "on" | "openFile" | "options" | "remembered" | "requestWithRetry" | "requests" | "share" | "signedIn"
- *   | "storageState" | "tables" | "talk" | "user">} ChatPort
+ *   | "nodes" | "on" | "openFile" | "options" | "privacyState" | "remembered" | "requestWithRetry" | "requests"
+ *   | "share" | "signedIn" | "storageState" | "tables" | "talk" | "user">} ChatPort
  */
 /** @typedef {import("./sources/holes.js").Coverage} Coverage */
 /** @typedef {import("./storage/data.js").Data} Data */
 /** @typedef {import("./model/deletion.js").Deletion} Deletion */
 /** @typedef {import("./messages/deletions.js").Deletions} Deletions */
+/** @typedef {import("./messages/erasures.js").Erasure} Erasure */
 /** @typedef {import("./storage/write-queue.js").Failure} Failure */
 /** @typedef {import("./http.js").Fault} Fault */
 /** @template T @typedef {import("./live.js").Live<T>} Live */
 /** @typedef {import("./model/nickname.js").Nickname} Nickname */
 /** @typedef {import("./group-readers.js").ReadersRow} ReadersRow */
+/** @typedef {import("./repeater.js").Repetition} Repetition */
+/** @typedef {import("./repeater.js").Outcome} RepetitionOutcome */
 /** @typedef {import("./model/row.js").Row} Row */
 /** @typedef {import("./storage/data.js").SessionRow} SessionRow */

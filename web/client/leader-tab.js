@@ -9,6 +9,7 @@ import { UNBROKEN_LOG } from "./group-readers.js";
 import { Refusal, offline } from "./http.js";
 import { loadFiles } from "./media/loaders.js";
 import { completeStates } from "./message-actions.js";
+import { ExpiryKeeper } from "./messages/expiry-keeper.js";
 import { migrate } from "./messages/migration.js";
 import { touchedBy } from "./messages/notices.js";
 import { Purger } from "./messages/purger.js";
@@ -18,6 +19,7 @@ import { Dispatcher } from "./outbox/dispatcher.js";
 import { confirmedReports, reportOwedReads } from "./outbox/read-reports.js";
 import { retryDeletions } from "./outbox/rows.js";
 import { isLatePress } from "./presses.js";
+import { Repeater } from "./repeater.js";
 import { positionOf } from "./rules/reorder.js";
 import { CatchUp, SHORT_BACKLOG } from "./sources/catch-up.js";
 import { beginEra } from "./sources/eras.js";
@@ -36,8 +38,8 @@ import { TimerKeeper } from "./timer-keeper.js";
  * Part of the chat that this module uses.
  *
  * @typedef {Pick<Client, "attention" | "call" | "data" | "emit" | "history" | "leader" | "link" | "messages" | "name"
- *   | "nodes" | "options" | "post" | "replaced" | "requestFromLeader" | "requestWithRetry" | "requests" | "revoked"
- *   | "session" | "share" | "signedIn" | "signedOut" | "storageState" | "tables" | "tabs" | "talk" | "talks"
+ *   | "nodes" | "options" | "post" | "privacyState" | "replaced" | "requestFromLeader" | "requestWithRetry" | "requests"
+ *   | "revoked" | "session" | "share" | "signedIn" | "signedOut" | "storageState" | "tables" | "tabs" | "talk" | "talks"
  *   | "unseal" | "user">} Host
  */
 
@@ -69,9 +71,11 @@ export class Leader {
   /** Set while a long backlog arrives. @type {CatchUp | undefined} */
   catchUp;
   #timers;
+  #expiries;
   #roles;
   #listCompletion;
   #eraseRequests;
+  #repeater;
   /** @type {Promise<import("./file-keeper.js").FileKeeper | void> | undefined} */
   #fileKeeper;
   #isBusy = false;
@@ -109,6 +113,7 @@ export class Leader {
     this.#data = chat.data;
     this.#timers = new TimerKeeper(chat);
     const { signal } = this.#end;
+    this.#expiries = new ExpiryKeeper(chat.messages, chat.data, signal);
     this.#roles = new RoleKeeper(chat, signal);
     // A tab of 0.5.0 stores no mark, and does not follow roles.
     if (this.#data.position?.mark === undefined) this.#roles.forgetAll();
@@ -125,6 +130,7 @@ export class Leader {
     );
     this.#listCompletion = new ListCompletion(chat, signal);
     this.#eraseRequests = new EraseRequests(chat, signal);
+    this.#repeater = new Repeater(chat, signal);
     this.purger = new Purger(chat.messages, chat.data, (rows) => this.#forgetCopies(rows), signal);
     migrate(chat.messages, chat.data, signal).catch((error) =>
       console.warn("rookery: cannot update the stored data:", error),
@@ -159,6 +165,7 @@ export class Leader {
   changed(changes) {
     this.dispatcher.changed(changes);
     this.#eraseRequests.changed(changes);
+    this.#expiries.changed(changes);
     if (changes.some(({ row }) => row?.mid && attachmentOf(row)) || this.#fileKeeper)
       this.#keepFiles((keeper) => keeper.changed(changes));
     if (changes.some(({ table, row }) => row && (table === "purges" || table === "edits")))
@@ -223,6 +230,7 @@ export class Leader {
     const wire = this.#wire;
     this.#wire = undefined;
     this.dispatcher.detach();
+    this.#expiries.disconnected();
     this.#endCatchUp();
     clearTimeout(this.#startTimer);
     clearTimeout(this.#tokenTimer);
@@ -289,6 +297,7 @@ export class Leader {
       this.#beginCatchUp(effect.head);
       this.#chat.share({ link: { state: "catching-up", node: effect.node } });
       this.#storeClock();
+      this.#expiries.connected(this.#wire?.nodeClock);
       this.#renewToken();
     } else if (effect.do === "disconnected") this.#disconnected(effect);
     else if (effect.do === "fresh") this.#restart(effect);
@@ -317,6 +326,7 @@ export class Leader {
     // This tab has hung up itself.
     if (why.is === "asked") return;
     this.dispatcher.disconnected();
+    this.#expiries.disconnected();
     this.#endCatchUp();
     const { fault, code, reason } = /** @type {{ fault?: Fault, code?: number, reason?: string }} */ (why);
     if (retryIn === undefined) {
@@ -390,7 +400,8 @@ export class Leader {
       more: (rows) => {
         // From here on, the position in memory is ahead of the stored one.
         this.#storing = storing;
-        return [...this.#changesWith({ n, mark }, rows), ...this.#eraseRequests.changesFor(encrypted)];
+        const duties = [...this.#eraseRequests.changesFor(encrypted), ...this.#repeater.changesFor(received)];
+        return [...this.#changesWith({ n, mark }, rows), ...duties];
       },
     });
     const arrived = await storing;
@@ -404,6 +415,7 @@ export class Leader {
     const convs = new Set(received.flatMap((frame) => (frame.n && frame.d?.conv) || []));
     const hasSettings = isLive && convs.has(`u:${chat.user}`);
     if (isLive) this.#roles.check([...convs]);
+    if (isLive) this.#repeater.check(convs);
     if (received.some(({ ev }) => ev === "caught_up")) await this.#caughtUp();
     else if (hasSettings) {
       this.#timers.check(chat.messages.conversations);
@@ -422,12 +434,14 @@ export class Leader {
       ...confirmedReports(this.#chat, this.#wire),
       ...(this.#chat.options.stream ? streamChanges(data, arrived, older) : []),
       ...(n && !this.#isLost ? [{ table: "self", key: "position", row: positionOf(n, epoch, mark) }] : []),
+      ...(this.#isLost ? [] : this.#expiries.changesAt(n ?? data.position?.n)),
     ];
   }
 
   /** All missed events are stored. */
   async #caughtUp() {
     const chat = this.#chat;
+    await this.#expiries.caughtUp();
     // A program may read an open conversation as soon as the state changes.
     await chat.talks.idle;
     if (this.#isOver) return;
@@ -436,6 +450,7 @@ export class Leader {
     void this.#completeList();
     this.dispatcher.caughtUp();
     this.#timers.checkAll();
+    this.#repeater.checkAll();
     this.#roles.check(chat.messages.conversations);
     this.#listCompletion.checkAll();
     if (chat.options.keepFiles) setTimeout(() => this.#keepFiles((keeper) => keeper.checkAll()), FILES_AFTER);
@@ -508,6 +523,8 @@ export class Leader {
     const hasMissed = holesOf(this.#data).open.some(({ isStart }) => !isStart);
     if (hasMissed || !this.#isListed) await this.#loadList();
     if (this.#isListed && !this.#isOver) await Promise.allSettled([locateHoles(this.#chat, this.#end.signal)]);
+    // The list has the expired ranges whose events this device has missed.
+    if (hasMissed) this.#repeater.checkAll();
     // Holes stay open after a failure.
     if (this.#wire && holesOf(this.#data).open.length)
       this.#listTimer = setTimeout(() => this.#completeList(), LONG_PAUSE);

@@ -1,5 +1,6 @@
 // Message port: all that the encryption can do with the stored messages of a chat.
 
+import { readErasures } from "./messages/erasures.js";
 import { forOlderTabs } from "./messages/older-tabs.js";
 import { MessageStore } from "./messages/store.js";
 
@@ -8,7 +9,7 @@ import { MessageStore } from "./messages/store.js";
 /** @import { History, PageRange } from "./sources/history.js" */
 /**
  * @typedef {Pick<MessageStore, "ingest" | "find" | "findAny" | "findAll" | "before" | "withRelations" | "relations" | "all" | "summary"
- *   | "summaries" | "conversations" | "completeFrom" | "deletions">} Messages
+ *   | "summaries" | "conversations" | "completeFrom" | "deletions" | "isGone">} Messages
  */
 /** A program can use the encryption of a node with its copy of an older library, whose chat has neither part. @typedef {{ user: string, data: any, talk(conv: Conv): any, messages?: Messages, history?: Pick<History, "fetch"> }} AnyChat */
 
@@ -21,6 +22,9 @@ export function messagesOf(chat) {
   if (!chat.messages) adapted.set(chat.data, messages);
   return messages;
 }
+
+/** Returns the erasures of messages that are not stored, page by page. @param {AnyChat} chat @param {Conv} [conv] Default: all. */
+export const erasuresOf = (chat, conv) => readErasures(chat.messages ? chat.data : storageOf(chat), conv);
 
 /** Loads a page of the nodes' history, and stores it. @param {AnyChat} chat @param {Conv} conv @param {PageRange} range @returns {ReturnType<History["fetch"]>} */
 export const fetchPage = (chat, conv, range) => chat.history?.fetch(conv, range) ?? chat.talk(conv).fetch(range);

@@ -14,6 +14,8 @@ const isEqual = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
 export class Privacy {
   #chat;
+  /** Requests of the present connection. @type {Promise<unknown> | undefined} */
+  #loading;
   settings = live(DEFAULTS);
   blocked = live(/** @type {ReadonlySet<string>} */ (new Set()));
 
@@ -31,10 +33,19 @@ export class Privacy {
 
   /** Renews the stored copy, in the tab with the socket. */
   refresh() {
+    this.#loading = undefined;
     if (!this.#chat.leader) return;
-    Promise.all([this.update(), this.#loadBlocked()]).catch(() => {
+    this.load().catch(() => {
       // The next connection repeats the requests.
     });
+  }
+
+  /** Resolves when the stored copy has the changes that other devices have made before this connection. */
+  load() {
+    return (this.#loading ??= Promise.all([this.update(), this.#loadBlocked()]).catch((error) => {
+      this.#loading = undefined;
+      throw error;
+    }));
   }
 
   /** @param {Partial<Settings>} [changes] @returns {Promise<Settings>} */

@@ -1269,6 +1269,14 @@ export type ExportedSpareKey = SpareKey & {
   type: "spare_key";
 };
 
+/** Earlier epoch of the caller's log, which a renewal or a restore has ended. */
+export type Fork = {
+  /** The earlier epoch. */
+  epoch: Epoch;
+  /** Number up to which the entries of that epoch are those of the present one. */
+  n: number;
+};
+
 /** Link by which users can join a group. */
 export type HttpGroupLinkResponse = {
   /** Secret of the link. Everyone who knows it can join. */
@@ -1982,11 +1990,11 @@ export type TokenResponse = {
   user: UserId;
 };
 
-/** Conversation with messages that the caller's log has dropped. */
+/** Conversation with messages or changes that the caller's log has dropped. */
 export type TrimmedConversation = {
   /** Id of the conversation. */
   conv: ConversationId;
-  /** Number of the newest dropped message in the caller's log, without silent ones. */
+  /** Number of the newest such entry in the caller's log. Silent messages do not count. */
   n: number;
   /** Title of the group. Missing in conversations with a user, and in former groups. */
   title?: string;
@@ -1994,10 +2002,14 @@ export type TrimmedConversation = {
 
 /** Conversations whose messages the caller's log has dropped. */
 export type TrimmedResponse = {
-  /** Conversations, in ascending order of `n`. */
+  /** Conversations with dropped erasures or group changes, in ascending order of `n`. Missing if there are none, and below level 6. */
+  changes?: TrimmedConversation[];
+  /** Conversations with dropped messages, in ascending order of `n`. */
   conversations: TrimmedConversation[];
   /** Epoch of the caller's log. Missing if the caller has no mailbox yet. */
   epoch?: Epoch;
+  /** Earlier epochs of the log, oldest first. Missing if the mailbox has recorded none. */
+  forks?: Fork[];
   /** Number of the newest entry that the log has dropped, or 0. */
   n: number;
   /** Number after which the list is complete. Up to this number, any conversation may have lost messages. */
@@ -2579,7 +2591,7 @@ export interface Calls {
   "POST /v1/token": { given: {}; ok: TokenResponse };
   /** Lists the conversations whose messages the caller's log has dropped. */
   "GET /v1/trimmed": { given: {
-    /** Returns only conversations with a dropped message after this number of the caller's log. */
+    /** Returns only conversations with a dropped entry after this number of the caller's log. */
     after?: number;
   }; ok: TrimmedResponse };
   /** Returns credentials for the relay of calls. */

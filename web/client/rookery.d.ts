@@ -498,10 +498,15 @@ export interface HistoryChange extends Pick<Events["group"], "conv" | "seq" | "a
 export interface ReaderChange extends Pick<Events["group"], "conv" | "seq" | "at" | "by"> {
   readonly change: "reader" | "keys";
   readonly users: readonly string[];
+  /**
+   * Only for `reader`: `users` have joined while this device was away. It had no connection for at least a week, has missed
+   * events, and found them among the members on its return.
+   */
+  readonly whileAway?: true;
 }
 
 /**
- * Place at which messages are missing: the nodes have deleted them before this device could load them. The line has no `mid`, and
+ * Place at which messages, erasures or group changes are missing: the nodes have deleted them before this device could load them. The line has no `mid`, and
  * goes when another device of the user or the backup has brought them. `at` is the time of a neighbouring message.
  */
 export interface Gap extends Pick<Events["group"], "conv" | "seq" | "at" | "by"> {

@@ -1,11 +1,11 @@
 // Chat rows: readable messages in the local data of the chat, for other devices of the user and from them.
 
-import { fetchPage, isUnencrypted, messagesOf, sharedBy } from "../client/encryption-port.js";
+import { fetchPage, isSilent, isUnencrypted, messagesOf, readErasure, sharedBy } from "../client/encryption-port.js";
 import { forgetContent } from "./content-copies.js";
 import { audienceIn, fieldsIn, writtenFields } from "./content-form.js";
 import { withRetry } from "./device-directory.js";
 import { isInternal } from "./earlier-messages/rules.js";
-import { envelopeOf } from "./envelope.js";
+import { endOf, envelopeOf } from "./envelope.js";
 
 /** @import { Conv } from "../client/rookery.js" */
 /** @import { ChatPort, Row } from "../client/encryption-port.js" */
@@ -91,7 +91,12 @@ export async function* readable(chat, now, otherwise, isWanted = () => true) {
     const message = earlierOf(row, now, era);
     return message ? { ...message, ...audienceIn(row) } : (otherwise?.(row) ?? []);
   };
-  for await (const rows of messagesOf(chat).all()) yield rows.filter(isWanted).flatMap(formOf);
+  /** Messages that have disappeared, and are not erased yet. Their edits have no end of their own. */
+  const ended = new Set();
+  for await (const rows of messagesOf(chat).all()) {
+    for (const row of rows) if (!row.erased && endOf(row) <= now) ended.add(row.mid);
+    yield rows.filter((row) => isWanted(row) && !(isSilent(row) && ended.has(row.reply_to))).flatMap(formOf);
+  }
 }
 
 /** Stores all that the nodes have of a conversation. @param {ChatPort} chat @param {Conv} conv */
@@ -114,12 +119,24 @@ export async function readableContent(chat, place) {
     : undefined;
 }
 
-/** Carries out an erasure whose event this device has missed. @param {ChatPort} chat @param {Vault} vault @param {Pick<Row, "conv" | "mid">} row */
-export async function erase(chat, vault, { conv, mid = "" }) {
+/** Carries out erasures whose events this device has missed. @param {ChatPort} chat @param {Vault} vault @param {Pick<Row, "conv" | "mid" | "ttl_s">[]} rows */
+export async function erase(chat, vault, ...rows) {
   // After a logout, the chat can have the messages of another user.
   const messages = messagesOf(chat);
-  await forgetContent(vault, mid);
-  await messages.ingest([{ type: "erasure", conv, mid }]);
+  await forgetContent(vault, ...rows.map(({ mid = "" }) => mid));
+  await messages.ingest(rows.map(({ conv, mid = "", ttl_s }) => ({ type: "erasure", conv, mid, ttl_s })));
+}
+
+/**
+ * Takes the erasures of another device or of the backup, also those of messages that this device lacks.
+ *
+ * @param {ChatPort} chat @param {Vault} vault @param {readonly unknown[]} values
+ */
+export async function takeErasures(chat, vault, values) {
+  const erasures = values.flatMap((value) => readErasure(value) ?? []);
+  const stored = await messagesOf(chat).findAll(/** @type {Row[]} */ (erasures));
+  const open = erasures.filter((_, i) => !stored[i]?.erased);
+  if (open.length) await erase(chat, vault, ...open);
 }
 
 /** Stores messages that another device, an admin or a backup has given. @param {ChatPort} chat @param {readonly Row[]} rows */

@@ -14,8 +14,9 @@ import { KEEP_FOR } from "./streams.js";
 /**
  * Stored content. An own message has no `mid` until it arrives from a node. `until`: time at which the message disappears.
  * `stream` is never that of a writer, but the common one of its group. Own messages to a group have its members at that time, as `users`, and `awaitsPlace` until their event `sent`.
+ * `group`: id of the MLS group of an own message.
  *
- * @typedef {Content & { stream: string, from?: string, mid?: string, until?: number, users?: string[], awaitsPlace?: boolean }} ContentRow
+ * @typedef {Content & { stream: string, from?: string, mid?: string, until?: number, users?: string[], awaitsPlace?: boolean, group?: string }} ContentRow
  */
 /**
  * Entry of the table `edit-copies`, which finds the copy of an edit by its `target`. The chat may never store a decrypted edit: the
@@ -165,4 +166,10 @@ export async function storedContent(vault, stream, message) {
 export async function newestMid(vault) {
   const rows = /** @type {ContentRow[]} */ (await vault.all("contents"));
   return rows.reduce((newest, { mid = "" }) => (mid > newest ? mid : newest), "");
+}
+
+/** Returns the copy of a message that this device has encrypted or decrypted. @param {Vault} vault @param {string} mid @returns {Promise<ContentRow | undefined>} */
+export async function findCopy(vault, mid) {
+  const { key } = (await vault.get("mids", mid)) ?? {};
+  return key && vault.get("contents", key);
 }

@@ -59,12 +59,12 @@ export class Expiry {
     const isLive = this.#chat.link.value.state === "live";
     try {
       await this.#device.started;
-      // Without a connection, disappearing messages end by the last reading of the clock, and keys stay.
+      // The last reading of the clock can be wrong by now, so a device without a connection deletes nothing.
       const hasTime = await this.#device.supply.read().then(
         () => true,
         () => false,
       );
-      await expireContents(this.#vault, this.#clock.now());
+      if (hasTime) await expireContents(this.#vault, this.#clock.now());
       if (isLive) await forgetUnconfirmed(this.#vault, this.#chat.data.tables.outbox);
       if (isLive && hasTime) await expireKeys(this.#vault, this.#clock.now());
     } catch (error) {

@@ -32,6 +32,7 @@ import {
   userOf,
   withGroup,
 } from "./streams.js";
+import { noteUnopened } from "./unopened-generations.js";
 import { VaultBatch } from "./vault-batch.js";
 
 /** @import { Conv, Events } from "../client/rookery.js" */
@@ -56,6 +57,7 @@ import { VaultBatch } from "./vault-batch.js";
  * @property {unknown} [error] Reason why the message cannot be decrypted.
  * @property {SenderData} [senderData] Sender and number of the message, if its group is stored.
  * @property {unknown} [chainError] Reason why the chain of the sender was not loaded.
+ * @property {number} [era] Era of the chat at the arrival of the message.
  * @property {Need[]} met Needs for which the nodes were asked.
  */
 
@@ -77,7 +79,8 @@ export class Inbound {
    * @param {object} [session]
    * @param {() => void} [session.asked] Called after a question or an answer about missing messages.
    * @param {() => void} [session.joined] Called after an invitation.
-   * @param {(device: string) => void} [session.heard] Called with the `USER/DEVICE` of each decrypted message.
+   * @param {(device: string, content: Content) => void} [session.heard] Called with the `USER/DEVICE` of each decrypted message.
+   * @param {() => number} [session.era] Returns the era of the chat.
    * @param {() => boolean} [session.isLive] Whether the log is read to its end.
    * @param {() => number | undefined} [session.missedAt] Last time at which this device found that the log had dropped unread events.
    */
@@ -119,7 +122,7 @@ export class Inbound {
 
   /** Rejects if the vault fails. @param {readonly Message[]} messages */
   async #decryptAll(messages) {
-    const waiting = messages.map((message) => entryOf(message, this.#device.user));
+    const waiting = messages.map((message) => ({ ...entryOf(message, this.#device.user), era: this.#session.era?.() }));
     /** @type {Outcome[]} */
     const outcomes = [];
     while (waiting.length) {
@@ -146,6 +149,7 @@ export class Inbound {
       const result = await this.#decrypt(batch, entry, chains.get(entry.message.from)).catch((error) => ({ error }));
       if (typeof result === "string") need = result;
       else done.push(result);
+      if (Object(result).error && entry.parts) await noteUnopened(batch, entry.parts.groupId);
       if (need || batch.size >= ROWS_MAX) break;
     }
     await batch.commit();
@@ -242,7 +246,7 @@ export class Inbound {
     }
     changes.push(...senderRows(group.id, [device]), ...(await this.#rowsOfContent(entry, content, device, members)));
     await batch.write(changes);
-    if (!signed.formerKeys) this.#session.heard?.(device.id);
+    if (!signed.formerKeys) this.#session.heard?.(device.id, content);
     return { content };
   }
 
@@ -307,9 +311,9 @@ export class Inbound {
   }
 
   /** @param {VaultBatch} batch @param {Entry} invitation @param {Group} group @param {readonly Sender[]} senders */
-  async #rowsOfGroup(batch, { message, stream }, group, senders) {
+  async #rowsOfGroup(batch, { message, stream, era }, group, senders) {
     const now = this.#directory.clock.now();
-    const row = { stream, group, since: Math.min(message.at, now), seen: Date.now() };
+    const row = { stream, group, since: Math.min(message.at, now), seen: Date.now(), era };
     return [
       ...groupRows(withGroup(await groupsOf(batch, stream), row, now)),
       ...memberRows(group.id, senders),
@@ -322,14 +326,15 @@ export class Inbound {
    * @param {Entry} entry @param {Content} content @param {Member} device Device that has sent the message.
    * @param {readonly Member[]} [members] Readers of an own message to a group.
    */
-  async #rowsOfContent({ message, stream }, content, device, members) {
+  async #rowsOfContent({ message, stream, parts }, content, device, members) {
     const { conv, from, body = "", mid, at, seq } = message;
     const users = members && [...new Set(members.map(userOf))];
     const now = this.#directory.clock.now();
     const end = endOf({ ...message, at: Math.min(at, now) }, content.e);
+    const own = from === this.#device.user && { group: parts?.groupId };
     const rows = await contentRows(
       body,
-      { ...content, stream: commonStreamOf(stream), from, mid, users },
+      { ...content, stream: commonStreamOf(stream), from, mid, users, ...own },
       now,
       end,
       message,

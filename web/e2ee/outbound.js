@@ -11,6 +11,7 @@ import { isRepairable } from "./earlier-messages/rules.js";
 import { random, toHex } from "./encoding.js";
 import { SealError } from "./error.js";
 import { Packages } from "./foreign-key-packages.js";
+import { hasJoinBurst } from "./joins.js";
 import { create, encrypt } from "./mls.js";
 import { namesOf } from "./readers.js";
 import {
@@ -28,6 +29,7 @@ import {
   withGroup,
   writerStreamOf,
 } from "./streams.js";
+import { unopenedGeneration } from "./unopened-generations.js";
 
 /** @import { Fault } from "../client/encryption-port.js" */
 /** @import { Conv } from "../client/rookery.js" */
@@ -122,11 +124,12 @@ export class Outbound {
     }
   }
 
-  /** Begins the generation that the next message to a group needs. @param {Conv} conv */
+  /** Begins the generation that the next message to a group needs, unless the next join would waste it. @param {Conv} conv */
   async prepare(conv) {
     if (this.#preparing.has(conv)) return;
     this.#preparing.add(conv);
     try {
+      if (await hasJoinBurst(this.#vault, conv, this.#directory.clock.now())) return;
       const { users, isEncrypted } = await this.#readers.groupOf(conv);
       // An invitation encrypts a group for good, so the first one waits for a message.
       if (users.length > 1) await this.#generation(conv, { isFinal: !!isEncrypted });
@@ -224,7 +227,8 @@ export class Outbound {
       const { sender, message } = await encrypt(group, own, keys, packed);
       const now = this.#directory.clock.now();
       const recorded = audienceIn({ audience: record && [record.id, now] });
-      const copy = await contentRows(message, { ...content, ...recorded, stream, from: user, users }, now);
+      const kept = { ...content, ...recorded, stream, from: user, users, group: group.id };
+      const copy = await contentRows(message, kept, now);
       if (cid) copy.push(await outboxRow(cid, message));
       await this.#vault.write([...senderRows(group.id, [sender]), ...copy, ...(record ? record.changes : [])]);
       return { kind: outerKindOf(content.kind), body: message };
@@ -306,7 +310,8 @@ export class Outbound {
     const present = await this.#find(stream, audience);
     if (present) return present;
     const now = this.#directory.clock.now();
-    const groupId = nextId(stream, await this.#vault.all("groups", stream));
+    const unopened = await unopenedGeneration(this.#vault, stream);
+    const groupId = nextId(stream, await this.#vault.all("groups", stream), unopened);
     const { group, senders, welcome } = await create(groupId, id, keys, packages, now);
     /** @type {GroupRow} */
     const row = { stream, group, since: now, seen: Date.now() };

@@ -4,6 +4,7 @@ import { live } from "../client/encryption-port.js";
 import { offerOf } from "./backup/key-handover.js";
 import { createKeys, devicesOf, digitsOf, isSpare, nextEntry, readEntry, sign } from "./device-chain.js";
 import { withRetry } from "./device-directory.js";
+import { noteChainStart } from "./earlier-messages/chain-start.js";
 import { hashOf } from "./encoding.js";
 import { SealError } from "./error.js";
 import { Supply } from "./own-key-packages.js";
@@ -320,10 +321,10 @@ export class OwnDevice {
    */
   async #begin(before, endsSpares) {
     const { user, device, keys } = this;
-    return this.append(
-      await sign(await nextEntry(user, before, { add: device, key: keys.publicKey }, true), device, keys),
-      endsSpares ? { spares: true } : {},
-    );
+    const entry = await sign(await nextEntry(user, before, { add: device, key: keys.publicKey }, true), device, keys);
+    const hasBegun = await this.append(entry, endsSpares ? { spares: true } : {});
+    if (hasBegun) await noteChainStart(this.#vault, entry);
+    return hasBegun;
   }
 
   // Key packages

@@ -57,11 +57,11 @@ export class Restores {
     if (isFirst || hasChanged) await this.#device.lookAgain();
   }
 
-  /** Lets the next message of each stream begin a new group. Returns false if another tab has done this. @param {number} era */
+  /** Ends the groups whose invitations came from an earlier log. Returns false if another tab has done this. @param {number} era */
   async #record(era) {
     if ((await this.#vault.get("self", "restore"))?.era === era) return false;
     /** @type {GroupRow[]} */
-    const groups = await this.#vault.all("groups");
+    const groups = (await this.#vault.all("groups")).filter((group) => group.era !== era);
     const own = await this.#directory.known(this.#device.user);
     /** @type {RestoreRow} */
     const row = { era, at: this.#directory.clock.now(), unseen: [...(own?.active.keys() ?? [])] };

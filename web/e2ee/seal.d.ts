@@ -73,6 +73,8 @@ export interface Encryption extends Seal {
   readonly requests: Live<readonly { readonly device: string }[]>;
   /** Earlier messages, which a new device gets from the others of the user. */
   readonly earlier: Live<EarlierState>;
+  /** Time at which the user's present keys began, if this device knows it. Authors resend a message from before then only for 30 days. */
+  readonly keysSince: Live<number | undefined>;
   /** Approves a device. Rejects with a text for the user if the digits are wrong. */
   approve(device: string, digits: string): Promise<void>;
   /**

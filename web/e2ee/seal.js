@@ -6,6 +6,7 @@
 //
 // `outbound.js` encrypts a message for the devices that `readers.js` names. Each direction of a conversation has its own MLS
 // group (`streams.js`, `mls.js`). Other readers mean a new group, whose invitations use `foreign-key-packages.js`.
+// `joins.js`, `unopened-generations.js` and `earlier-messages/renewals.js` keep the number of these groups low.
 // `inbound.js` joins such a group with `own-key-packages.js`, decrypts, and checks the sender. A key works once, so
 // `content-copies.js` keeps the result until `expiry.js` deletes it. `earlier-messages/` gets unreadable messages again.
 // `envelope.js` binds the outer fields to the content, and `removed-devices.js` ends removed keys.
@@ -13,13 +14,14 @@
 // who have started over.
 // `reader-watch/` reports members of an MLS group whom no event or chain explains.
 // `backup/` keeps all messages on the nodes, encrypted for the spare keys. `nicknames.js` tells the user's devices the
-// user's own names for other users.
+// user's own names for other users. `repeated-edits.js` sends an edit again that has expired for a reader.
 // `group-history/` gives new members of a group its earlier messages. `bot-chains.js` tells which members only write.
 //
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
 import {
   DELETE,
+  EDITED,
   NICKNAMES,
   conversationId,
   fitsInto,
@@ -37,6 +39,7 @@ import { INVITATION, forgetContent, forgetUnconfirmed, forgetUnsent, newestMid }
 import { isSpare, safetyNumber } from "./device-chain.js";
 import { Directory } from "./device-directory.js";
 import { EarlierMessages } from "./earlier-messages/exchange.js";
+import { takeNotice } from "./earlier-messages/missed-changes.js";
 import { EncryptedConversations } from "./encrypted-conversations.js";
 import { envelopeOf } from "./envelope.js";
 import { isOrdered, signOrder } from "./erasure-order.js";
@@ -54,6 +57,7 @@ import { OwnDevice, REQUEST } from "./own-device.js";
 import { ReaderWatch } from "./reader-watch/watch.js";
 import { Readers, TOO_MANY, withoutKeys } from "./readers.js";
 import { SPARE_HINT, Spares } from "./recovery/spares.js";
+import { sealRepetition } from "./repeated-edits.js";
 import { Restores } from "./restores.js";
 import { isEncrypted } from "./streams.js";
 import { Vault } from "./vault.js";
@@ -90,7 +94,7 @@ class Session {
     { isPublic, neverClearText, settings, startsEncrypted, sizeLimits },
   ) {
     const name = `${chat.name} ${user} seal`;
-    const { store, sharedAs } = keyStoreOf(chat, name, given);
+    const { store, sharedAs } = keyStoreOf(chat, user, name, given);
     this.vault = new Vault(
       store,
       sharedAs,
@@ -141,7 +145,8 @@ class Session {
     this.inbound = new Inbound(this.device, this.vault, this.directory, this.invitations, {
       asked: () => this.earlier.schedule(),
       joined: () => this.watch.schedule(),
-      heard: (id) => this.earlier.heard(id),
+      heard: (id, content) => this.earlier.heard(id, content),
+      era: () => chat.data.era,
       missedAt: () => holesOf(chat.data).missed?.at,
       isLive: () => chat.link.value.state === "live",
     });
@@ -212,6 +217,7 @@ class Encryption {
   requests = live(/** @type {readonly { device: string }[]} */ ([]));
   spares = live(/** @type {seal.SparesState} */ ({ canAdd: false, list: [], notices: [] }));
   earlier = live(/** @type {seal.EarlierState} */ ({ state: "none" }));
+  keysSince = live(/** @type {number | undefined} */ (undefined));
   backup = live(/** @type {seal.BackupState} */ ({ state: "unknown" }));
   #chat;
   #store;
@@ -301,6 +307,7 @@ class Encryption {
       // Not in order with the events below: a page of the history must not wait for the log.
       chat.on("opening", (messages, waitFor) => waitFor?.(this.#openTogether(messages))),
       chat.on("overtaking", (conv, waitFor) => waitFor?.(this.#wouldBeginEncryption(conv))),
+      chat.on("repeating", (repetition, waitFor) => waitFor?.(this.#sealRepetition(repetition))),
       on("confirmed", (_, message) => this.open(message)),
       onAll("erased", ({ vault }, mids) => forgetContent(vault, ...mids)),
       on("deleted", async ({ earlier, vault }, mids) => {
@@ -320,9 +327,7 @@ class Encryption {
       onAll("erasedInGroup", ({ earlier }, events) =>
         Promise.all(events.map((event) => earlier.history.erased(event))),
       ),
-      onAll("placed", ({ earlier, watch }, messages) =>
-        earlier.memberships.sent(messages).then(() => watch.placed(messages)),
-      ),
+      onAll("placed", ({ earlier, watch }, messages) => earlier.placed(messages).then(() => watch.placed(messages))),
       on("discarded", ({ vault }, body) =>
         forgetUnsent(vault, body).catch((error) => console.warn("rookery: cannot delete the copy of a text:", error)),
       ),
@@ -342,6 +347,7 @@ class Encryption {
     session.spares.state.subscribe(this.spares.set);
     session.device.requests.subscribe(this.requests.set);
     session.earlier.transfer.state.subscribe(this.earlier.set);
+    session.earlier.keysSince.subscribe(this.keysSince.set);
     session.backup.state.subscribe(this.backup.set);
     this.#last = session;
     this.#session.set(session);
@@ -400,6 +406,22 @@ class Encryption {
     return !(await outbound.allowsClearText(conv, await readers.of(conv)));
   }
 
+  /** @param {import("../client/encryption-port.js").Repetition} repetition */
+  async #sealRepetition(repetition) {
+    const { backup, device, directory, earlier, outbound, readers, vault } = await this.#ready();
+    await device.ready();
+    /** @type {import("./repeated-edits.js").Parts} */
+    const parts = {
+      chat: this.#chat,
+      vault,
+      directory,
+      close: this.close.bind(this),
+      isClear: async (conv) => outbound.allowsClearText(conv, await readers.of(conv)),
+      isBehind: async () => (await earlier.transfer.isBehind()) || backup.isRestoring(),
+    };
+    return sealRepetition(parts, repetition);
+  }
+
   /** Begins the keys for the next message while the user types. Only those of a group take long. @param {Conv} conv */
   async #prepare(conv) {
     if (conv[0] !== "g" || this.#chat.link.peek().state !== "live") return;
@@ -412,7 +434,7 @@ class Encryption {
   /** @param {Events["message"]} message */
   async open(message) {
     const { kind = "" } = message;
-    const { backup, conversations, device, earlier, marks, nicknames, inbound, proofs } = await this.#ready();
+    const { backup, conversations, device, earlier, marks, nicknames, inbound, proofs, vault } = await this.#ready();
     if (kind === REQUEST) return void (await device.requested(message));
     if (kind === SPARE_HINT) {
       if (message.from !== device.user) return;
@@ -433,6 +455,8 @@ class Encryption {
     if (content.kind === BACKUP) return void (await backup.receive(message, content.body));
     if (content.kind === NICKNAMES) return void (await nicknames.receive(message, content.body));
     if (content.kind === SETTING) return earlier.history.openSetting(message, content.body);
+    const isNotice = content.kind === EDITED && message.from !== device.user && !content.formerKeys;
+    if (isNotice && (await takeNotice(this.#chat, vault, { ...message, body: content.body }))) earlier.schedule();
     if (content.kind !== ANSWER) return openedFields(message, content, clusterTime(this.#chat));
     await proofs.receive(message.from, content.body, message.at);
   }
@@ -616,7 +640,7 @@ class Encryption {
       const { backup, device, earlier, spares } = this.#session.peek() ?? {};
       device
         ?.show()
-        .then(() => earlier?.transfer.show())
+        .then(() => earlier?.show())
         .then(() => spares?.show())
         .then(() => backup?.show())
         .catch((error) => {

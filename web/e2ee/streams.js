@@ -12,8 +12,9 @@ import { SealError } from "./error.js";
 /**
  * Stored MLS group. `since`: time of its creation, or 0 if the next message must begin a new group. `replaced`: time from which it has a newer generation.
  * `seen`: time of this device when it stored the group. `welcome`: invitation that no node has confirmed.
+ * `era`: that of the chat when the invitation of another device arrived.
  *
- * @typedef {{ stream: string, group: Group, since: number, seen?: number, replaced?: number, welcome?: { cid: string, body: string } }} GroupRow
+ * @typedef {{ stream: string, group: Group, since: number, seen?: number, replaced?: number, era?: number, welcome?: { cid: string, body: string } }} GroupRow
  */
 /** Device that had no key package: the first and the last time. @typedef {{ id: string, since: number, at: number }} Absence */
 
@@ -35,7 +36,7 @@ const BLOCK = 128;
 /** Content of a message, in bytes. */
 export const CONTENT_MAX = 20 * 1_024;
 /** Kinds that travel in the body of a kind that all clients hide. The chat in the terminal prints unknown ones as text. */
-const WRAPPED = [".history", ".shared", ".backup", ".nicknames"];
+const WRAPPED = [".history", ".shared", ".backup", ".nicknames", ".edited"];
 const WRAPPER = ".welcome";
 
 /** Whether a message from a node is encrypted. @param {{ kind?: string }} message */
@@ -72,8 +73,13 @@ export function partsOf(id) {
 /** Returns the generation that a successor must exceed: 0 at first, and after the last one. @param {GroupRow} [row] */
 const generationToExceed = (row) => (row ? partsOf(row.group.id).generation % GENERATION_MAX : 0);
 
-/** Returns the id of the next generation. @param {string} stream @param {readonly GroupRow[]} rows */
-export const nextId = (stream, rows) => `${stream}/${generationToExceed(newestOf(rows)) + 1}/${toHex(random(8))}`;
+/**
+ * Returns the id of the next generation.
+ *
+ * @param {string} stream @param {readonly GroupRow[]} rows @param {number} [unopened] Highest generation that this device lacks.
+ */
+export const nextId = (stream, rows, unopened = 0) =>
+  `${stream}/${Math.max(generationToExceed(newestOf(rows)), unopened) + 1}/${toHex(random(8))}`;
 
 /** Returns the newest group. Of several with one generation, all devices choose the same. @param {readonly GroupRow[]} rows */
 export const newestOf = (rows) =>

@@ -14,7 +14,18 @@ import { queue } from "./concurrency-limit.js";
 const LAST = "\uffff";
 const ENDED = "the encryption has ended";
 /** Tables that change with single messages. No state that a tab shows depends on them. */
-const UNSHOWN = ["audiences", "contents", "coverages", "edit-copies", "ends", "mids", "senders", "unchecked", "wanted"];
+const UNSHOWN = [
+  "audiences",
+  "contents",
+  "coverages",
+  "edit-copies",
+  "ends",
+  "mids",
+  "senders",
+  "unchecked",
+  "unopened-generations",
+  "wanted",
+];
 
 export class Vault {
   #store;

@@ -47,7 +47,7 @@ browserTest(
     await messages(ann).filter({ hasText: "Wood" }).getByRole("button", { name: "Delete" }).click();
     await messages(ann).filter({ hasText: "Lake" }).getByRole("button", { name: "Try again" }).click();
     await becomes(() => toAnn.messages.value.filter(({ body }) => body === "Lake").length, 2);
-    await ingest(ann, { type: "covered", conv, ranges: [range] });
+    await ingest(ann, { type: "covered", conv, era: 0, ranges: [range] });
     await becomes(shown, ["Before", "After", "Lake"]);
     await assertAbsent(ann.getByRole("button", { name: "Try again" }));
   },

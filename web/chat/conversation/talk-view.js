@@ -11,6 +11,7 @@ import { showDelays } from "./delay-notice.js";
 import { presence } from "../ui/dates.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionNote, KeyNotice } from "../encryption/encryption-card.js";
+import { encryption } from "../encryption/encryption.js";
 import { HistoryNote, HistoryNotice } from "../encryption/group-history.js";
 import { LeftOutNotice } from "../encryption/left-out-notice.js";
 import { icon } from "../ui/icon.js";
@@ -113,9 +114,11 @@ export class TalkView extends LiveElement {
       const isNew =
         [...avatars].some(([each, shown]) => avatarOf(each) !== shown) ||
         [...bots].some(([each, shown]) => isBot(each) !== shown);
-      if (isRenamed || isNew || canReact !== couldReact || this.#compose.context?.request !== request) {
+      const keysSince = encryption.value?.keysSince.value;
+      const old = this.#compose.context;
+      if (isRenamed || isNew || canReact !== couldReact || old?.request !== request || old?.keysSince !== keysSince) {
         couldReact = canReact;
-        const context = { chat, talk, me, group: group !== undefined, request, nameOf, avatarOf, isBot };
+        const context = { chat, talk, me, group: group !== undefined, request, nameOf, avatarOf, isBot, keysSince };
         this.#list.context = context;
         this.#compose.context = context;
       }
@@ -144,6 +147,7 @@ export class TalkView extends LiveElement {
       this.#watchPerson(conv.slice(2));
     }
     this.watch(chat.conversations, update);
+    this.watch(encryption, (running) => running && this.watch(running.keysSince, update));
     let namesakes = namesakesOf(chat);
     this.watch(chat.conversations, () => {
       if (namesakes !== namesakesOf(chat)) this.#showStatus();

@@ -64,13 +64,7 @@ export function changeNodes(change, nameOf, me) {
             author,
           );
     case "reader":
-      // The list of members has only the user name, and a node chooses the other one.
-      return tNodes("Warning: this chat can be read by {members}, although nobody has added them.", {
-        members: listNodes(
-          change.users.map((user) => `@${user}`),
-          "conjunction",
-        ),
-      });
+      return readerNodes(change);
     case "keys":
       return tNodes("An unknown device can read this chat in the name of {members}. Compare safety numbers.", {
         members: listNodes(change.users.map(nameOf), "conjunction"),
@@ -87,6 +81,18 @@ export function changeNodes(change, nameOf, me) {
     default:
       return updateNodes(author, {});
   }
+}
+
+/** @param {{ users: readonly string[], whileAway?: boolean }} change */
+function readerNodes({ users, whileAway }) {
+  // The list of members has only the user name, and a node chooses the other one.
+  const members = listNodes(
+    users.map((user) => `@${user}`),
+    "conjunction",
+  );
+  return whileAway
+    ? tNodes("{members} joined while this device was away.", { members })
+    : tNodes("Warning: this chat can be read by {members}, although nobody has added them.", { members });
 }
 
 /** @param {Author} author @param {Part[]} member @param {boolean} isAdmin */

@@ -28,7 +28,7 @@ import { reasonOf, toastError } from "../ui/toast.js";
  *
  * @typedef {{ chat: import("../../client/rookery.js").Chat, talk: Talk, me: string, group: boolean, request?: boolean,
  *   nameOf: (user: string) => string, avatarOf?: (user: string) => string | undefined,
- *   isBot?: (user: string) => boolean }} Context
+ *   isBot?: (user: string) => boolean, keysSince?: number }} Context
  */
 
 /**
@@ -46,6 +46,9 @@ import { reasonOf, toastError } from "../ui/toast.js";
  * @property {boolean} day Whether the row is the first one of its day.
  * @property {number} unread Number of unread messages for the line above the row, or 0.
  */
+
+/** Time for which authors send a message again to newer keys, in milliseconds. */
+const RESENT_FOR = 30 * 86_400_000;
 
 /** Icon and text for the progress of a message. */
 export const TICKS = /** @type {const} */ ({
@@ -383,15 +386,19 @@ function sharedNode(name) {
 }
 
 /** Text in place of messages that this device cannot decrypt. @param {readonly Message[]} messages @param {Context} context */
-function unreadableText(messages, { me, nameOf }) {
+function unreadableText(messages, { me, nameOf, group, keysSince = 0 }) {
   const count = messages.length;
-  const awaited = messages.filter(({ from }) => from !== me);
+  const oldest = Math.min(keysSince, Date.now() - RESENT_FOR);
+  const awaited = messages.filter(({ from, at, blocked }) => from !== me && !blocked && at >= oldest);
   const names = formatList([...new Set(awaited.map(({ from }) => from))].slice(0, NAMES_MAX).map(nameOf));
-  if (names)
-    return t(
+  if (names) {
+    const waiting = t(
       "{count, plural, =1 {Not readable on this device.} other {{count, number, ::group-off} messages are not readable on this device.}} Waiting for {names}.",
       { count, names },
     );
+    // A member cannot know who hides the online status.
+    return group ? `${waiting} ${t("You may have to wait until the sender next writes in this group.")}` : waiting;
+  }
   return t(
     "{count, plural, =1 {Not readable on this device. It appears only if your backup or another device still has it.} other {{count, number, ::group-off} messages are not readable on this device. They appear only if your backup or another device still has them.}}",
     { count },

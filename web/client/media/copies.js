@@ -6,10 +6,10 @@
 /** @import { Host } from "./host.js" */
 /**
  * Row of the table `owners`. Without `mid`, the file was uploaded here, and its message is not stored yet. Without `size`, the
- * message needs no further download: its file has expired, or the user has freed its space. `until`: time at which it disappears.
+ * message needs no further download: its file has expired, or the user has freed its space.
  * `exceeds`: limit at which the unpacking has stopped, in bytes. Only a higher limit is worth another download.
  *
- * @typedef {{ id: string, at: number, size?: number, exceeds?: number, conv?: Conv, mid?: string, until?: number }} Owner
+ * @typedef {{ id: string, at: number, size?: number, exceeds?: number, conv?: Conv, mid?: string }} Owner
  */
 
 const DAY = 86_400_000;
@@ -91,13 +91,9 @@ export class Copies {
     await this.#store()?.write([{ table: "owners", key: keyOf(owner), row: owner }]);
   }
 
-  /** Removes owners, and the contents that have no other one. Returns the remaining owners. @param {(owner: Owner) => boolean} isGone */
+  /** Removes owners, and the contents that have no other one. @param {(owner: Owner) => boolean} isGone */
   forget(isGone) {
-    return this.#inTurn(async () => {
-      const all = await this.owners();
-      await this.#remove(all.filter(isGone));
-      return all.filter((owner) => !isGone(owner));
-    });
+    return this.#inTurn(async () => this.#remove((await this.owners()).filter(isGone)));
   }
 
   /** Deletes the contents of a conversation. They are loaded again only when the user opens them. @param {Conv} conv */
@@ -163,5 +159,4 @@ const ownerOf = (id, message) => ({
   at: Date.now(),
   conv: message?.conv,
   mid: message?.mid,
-  until: message?.expiresAt,
 });

@@ -292,9 +292,7 @@ class Files {
   async keepCopy(id, content, message) {
     if (!this.#chat.options.keepFiles) return false;
     // After a failure, the file is loaded again the next time.
-    const isKept = await this.copies.add(id, content, message).catch(() => false);
-    if (isKept && message?.expiresAt) await this.#clean();
-    return isKept;
+    return this.copies.add(id, content, message).catch(() => false);
   }
 
   /**
@@ -343,7 +341,6 @@ class Files {
     return this.copies.forget(isGone).catch((error) => {
       // The daily check repeats it.
       if (this.#chat.options.keepFiles) console.warn("rookery: cannot delete the copy of a file:", error);
-      return [];
     });
   }
 
@@ -391,7 +388,7 @@ class Files {
   }
 
   /**
-   * Deletes the files of erased messages, and of those that have disappeared. Called again when the next one disappears.
+   * Deletes the files of erased messages, and the cached ones of those that have disappeared. Called again when the next one disappears.
    *
    * @param {readonly (string | undefined)[]} [erased] `mid` of each erased message.
    */
@@ -403,10 +400,8 @@ class Files {
       if (until <= Date.now() || (mid && erased.includes(mid))) await this.#forget(id);
       else next = Math.min(next, until);
     }
-    const owners = await this.#forgetCopies(
-      ({ mid, until = Infinity }) => until <= Date.now() || (!!mid && erased.includes(mid)),
-    );
-    for (const { until = Infinity } of owners) next = Math.min(next, until);
+    // A copy can be the last one, so the device's clock must not end it.
+    if (erased.length) await this.#forgetCopies(({ mid }) => !!mid && erased.includes(mid));
     clearTimeout(this.#expiryTimer);
     if (next < Infinity) this.#expiryTimer = setTimeout(() => this.#clean(), Math.min(next - Date.now(), DAY));
   }

@@ -8,6 +8,7 @@
 
 import { newestFirst } from "../model/deletion.js";
 import { DIGITS } from "../model/row.js";
+import { sharedUpTo } from "../storage/forks.js";
 
 /** @import { Cut, Deletion } from "../model/deletion.js" */
 /** @import { Row } from "../model/row.js" */
@@ -75,6 +76,12 @@ export class Deletions {
     return this.#cuts(conv)
       .filter(({ epoch }) => epoch === this.#epoch)
       .sort(newestFirst)[0];
+  }
+
+  /** Returns the number up to which the user has deleted all messages of an era. @param {string} conv @param {number} era */
+  clearedUpTo(conv, era) {
+    if (era < this.#data.era && this.presentCut(conv)) return Infinity;
+    return Math.max(0, ...this.#cuts(conv).map(({ epoch, n }) => Math.min(n, sharedUpTo(this.#data, era, epoch))));
   }
 
   /** Whether the newest cut has removed a conversation from the list. @param {string} conv */

@@ -6,10 +6,11 @@ import type { Range } from "../model/ranges.js";
 import type { Row } from "../model/row.js";
 import type { Summary } from "../model/summary.js";
 import type { Frame } from "../rules/effects.js";
+import type { Erasure } from "./erasures.js";
 
 export type Input =
-  /** Decrypted event of the log. */
-  | { type: "event"; frame: Frame }
+  /** Decrypted event of the log. `areGapsKnown`: the device has no open hole. */
+  | { type: "event"; frame: Frame; areGapsKnown?: boolean }
   | Page
   | Listed
   /** Message of a backup, of another device of the user, or of an admin. It sets no mark and no setting but the timer. */
@@ -17,15 +18,19 @@ export type Input =
   /** Line that only this device has, such as a warning of the encryption. */
   | { type: "line"; row: Row }
   /** Erasure whose event this device has missed. */
-  | { type: "erasure"; conv: Conv; mid: string }
+  | ({ type: "erasure" } & Erasure)
+  /** Erases a message if its time is over at `now`, by the cluster's clock. */
+  | { type: "expiry"; conv: Conv; mid: string; now: number }
   | { type: "deletion"; deletion: Deletion }
   /** The user has read a conversation on this device. */
   | { type: "read"; conv: Conv; seq: number }
   | SavedSettings
   /** The nodes have dropped messages in this part of the log, which this device has not followed. */
   | { type: "gap"; conv: Conv; range: Range; title?: string }
-  /** Copies have brought all messages in these parts of the log. */
-  | { type: "covered"; conv: Conv; ranges: Range[] }
+  /** The same for erasures and group changes. `isStart`: the device has begun after them. */
+  | { type: "changeGap"; conv: Conv; range: Range; title?: string; isStart?: boolean }
+  /** Copies have brought all messages in these parts of the log of an era. */
+  | { type: "covered"; conv: Conv; era: number; ranges: Range[] }
   /** Notes of the tab with the socket about messages that it has to send. */
   | { type: "duties"; conv: Conv; duties: Pick<Summary, "owedBy" | "isStateOwed" | "owedRead"> }
   /** The nodes have described a group. Without `roles`, this device can have missed its changes. */

@@ -7,6 +7,7 @@ import { KEYS, purgeChange, textOf } from "./tables.js";
 /** @import { Conv } from "../rookery.js" */
 /** @import { Row } from "../model/row.js" */
 /** @import { Change } from "../storage/data.js" */
+/** @import { Erasure } from "./erasures.js" */
 /** @import { Lookups } from "./lookups.js" */
 
 /** Whether two values are stored alike. @param {unknown} a @param {unknown} b */
@@ -78,12 +79,18 @@ export class RowChanges {
     return { old, row };
   }
 
-  /** Erases a message, also one that arrives later. Returns its form if it is stored. @param {Conv} conv @param {string} mid */
-  erase(conv, mid) {
+  /**
+   * Erases a message, also one that arrives later. Returns its form if it is stored.
+   *
+   * @param {Conv} conv @param {string} mid @param {Pick<Erasure, "ttl_s" | "isSilent">} [ifMissing] Fields of the record otherwise.
+   */
+  erase(conv, mid, { ttl_s, isSilent } = {}) {
     const old = this.find(conv, mid);
     if (old && !isErasable(old)) return;
     if (old) return this.mergeMessage(stripped(old)).row;
-    this.put({ table: "erasures", key: [conv, mid], row: { conv, mid } });
+    if (this.#hasErasure(conv, mid)) return;
+    const row = { conv, mid, ...(ttl_s && { ttl_s }), ...(isSilent && { isSilent }) };
+    this.put({ table: "erasures", key: [conv, mid], row });
     this.put(purgeChange(conv, mid, "erased"));
   }
 

@@ -3,6 +3,7 @@
 // Promises: an input is merged with the rows as they are at its write, also if several tabs write. One write has the messages,
 // the summary that is derived from them, and the caller's own rows.
 
+import { expiryChanges } from "./expiry-index.js";
 import { OUTDATED_FILES, indexChanges } from "./kind-index.js";
 import { deriveLast } from "./last-message.js";
 import { Lookups } from "./lookups.js";
@@ -35,7 +36,7 @@ export class MessageStore extends MessageReader {
   constructor(data, owner) {
     super(data);
     this.#owner = owner;
-    data.indexChanges = indexChanges;
+    data.indexChanges = (change) => [...indexChanges(change), ...expiryChanges(change)];
   }
 
   /**

@@ -5,6 +5,7 @@
 // | `messages`  | conversation, place    | message, or line about a change                           |           |
 // | `notes`     | conversation, ids      | relation, under the id of its target                      |           |
 // | `erasures`  | conversation, id       | erasure of a message that is not stored                   |           |
+// | `expiries`  | end, conversation, id  | disappearing message that still has its content           |           |
 // | `talks`     | conversation           | summary                                                   | yes       |
 // | `floors`    | conversation           | number `n` from which on all messages are stored          | yes       |
 // | `revisions` | conversation           | number of writes, by which a tab notices a missed one     | yes       |

@@ -4,6 +4,7 @@ import { DELETE, deletionsIn, withCut } from "../model/deletion.js";
 import { expiredRanges, includes, union } from "../model/ranges.js";
 import { admits, forgotten, needsRole, rolesAfter, withRefusal, withRight } from "../model/roles.js";
 import {
+  endOf,
   hasReceivedSeq,
   isBefore,
   isBlocked,
@@ -22,7 +23,7 @@ import { hasCarriedList, owedReadOf } from "../model/summary.js";
 import { timerIn } from "../model/timer.js";
 import { confirmationOf } from "../outbox/rows.js";
 import { Deletions } from "./deletions.js";
-import { addGaps, fillGaps, followEarlyPages, followHistory, gapsOf } from "./gaps.js";
+import { addGaps, fillGaps, followEarlyPages, followHistory, gapsOf, hasAllMessages, needsChanges } from "./gaps.js";
 import { RowChanges, isEqual } from "./row-changes.js";
 import { compareWithTimer, takeSaved, takeState, takeTimer } from "./settings.js";
 import { purgeChange } from "./tables.js";
@@ -141,17 +142,19 @@ export class Update {
 
   /** @param {Input} input */
   #add(input) {
-    if (input.type === "event") this.#event(input.frame);
+    if (input.type === "event") this.#event(input.frame, input.areGapsKnown);
     else if (input.type === "page") this.#page(input);
     else if (input.type === "listed") this.#listed(input);
     else if (input.type === "copy") this.#copy(input.row);
     else if (input.type === "line") this.#message(input.row, "copy");
-    else if (input.type === "erasure") this.#erase(input.conv, input.mid);
+    else if (input.type === "erasure") this.#erase(input.conv, input.mid, { ttl_s: input.ttl_s });
+    else if (input.type === "expiry") this.#expire(input.conv, input.mid, input.now);
     else if (input.type === "deletion") this.#delete(input.deletion);
     else if (input.type === "read") this.#read(input.conv, input.seq, true);
     else if (input.type === "settings") takeSaved(this.#conversation(input.conv).summary, input);
+    else if (input.type === "changeGap") this.#changeGap(input);
     else if (input.type === "gap") this.#gap(input.conv, input.range, input.title);
-    else if (input.type === "covered") this.#covered(input.conv, input.ranges);
+    else if (input.type === "covered") this.#covered(input.conv, input.era, input.ranges);
     else if (input.type === "duties") Object.assign(this.#conversation(input.conv).summary, input.duties);
     else if (input.type === "roles") this.#roles(input.conv, input.roles);
     else if (input.type === "era") this.#endEra(input);
@@ -184,8 +187,8 @@ export class Update {
 
   // Sources
 
-  /** @param {Frame} frame */
-  #event(frame) {
+  /** @param {Frame} frame @param {boolean} [areGapsKnown] */
+  #event(frame, areGapsKnown) {
     const { n = 0, ev, d } = frame;
     const { conv, mid, seq } = d ?? {};
     // A message to oneself also arrives as `sent`.
@@ -202,7 +205,8 @@ export class Update {
       addExpired(summary, expiredRanges(d.expired));
     } else if (ev === "read") this.#readEvent(conv, seq, n);
     else if (ev === "group") this.#groupChange(d, n);
-    else if (ev === "erased") this.#erase(conv, mid);
+    else if (ev === "erased")
+      this.#erase(conv, mid, { isSilent: areGapsKnown && hasAllMessages(this.#conversation(conv).summary) });
     else if (ev === "expired") {
       addExpired(this.#changing(conv).summary, [[seq - 1, seq]]);
       const row = this.#rows.find(conv, mid);
@@ -269,6 +273,13 @@ export class Update {
 
   // Gaps
 
+  /** @param {Extract<Input, { type: "changeGap" }>} input */
+  #changeGap({ conv, range, title, isStart }) {
+    const { summary } = this.#conversation(conv);
+    if (isStart) summary.unknownChanges = [range];
+    else if (needsChanges(summary, title)) this.#gap(conv, range, title);
+  }
+
   /** @param {Conv} conv @param {Range} range @param {string} [title] */
   #gap(conv, range, title) {
     const { summary } = this.#conversation(conv);
@@ -277,17 +288,17 @@ export class Update {
     this.#listForGap(summary);
   }
 
-  /** @param {Conv} conv @param {Range[]} ranges */
-  #covered(conv, ranges) {
+  /** @param {Conv} conv @param {number} era @param {Range[]} ranges */
+  #covered(conv, era, ranges) {
     const { summary } = this.#conversation(conv);
-    fillGaps(summary, this.#data.era, ranges);
+    fillGaps(summary, era, ranges, this.#data.era);
     this.#listForGap(summary);
   }
 
   /** Lists a conversation of which the user has missed all, at the end. One from before this device stays out. @param {Summary} summary */
   #listForGap(summary) {
     if (summary.at || !summary.gaps) return;
-    const cleared = this.deletions.presentCut(summary.conv)?.n ?? 0;
+    const cleared = this.deletions.clearedUpTo(summary.conv, this.#data.era);
     if (gapsOf(summary, this.#data.era).some(([after, upTo]) => after && upTo > cleared)) summary.at = 1;
   }
 
@@ -431,10 +442,18 @@ export class Update {
 
   // Removals
 
-  /** @param {Conv} conv @param {string} mid */
-  #erase(conv, mid) {
+  /** @param {Conv} conv @param {string} mid @param {number} now */
+  #expire(conv, mid, now) {
+    // The store locks the conversations that an update names before its first read.
+    this.#conversation(conv);
+    const row = this.#rows.find(conv, mid);
+    if (row && !row.erased && endOf(row) <= now && !this.deletions.has(row)) this.#erase(conv, mid);
+  }
+
+  /** @param {Conv} conv @param {string} mid @param {Parameters<RowChanges["erase"]>[2]} [ifMissing] */
+  #erase(conv, mid, ifMissing) {
     const { summary } = this.#changing(conv);
-    const row = this.#rows.erase(conv, mid);
+    const row = this.#rows.erase(conv, mid, ifMissing);
     if (row) this.#weigh(row);
     if (summary.reaction?.mid === mid) summary.reaction = undefined;
   }

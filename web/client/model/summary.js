@@ -29,8 +29,9 @@
  * @property {number} delivered Newest own `seq` that reached the others.
  * @property {number} read Newest own `seq` that the others have read.
  * @property {Range[]} [expired] Own `seq` that somebody has never received, whatever these two positions say.
- * @property {Record<number, Range[]>} [gaps] Numbers `n` of messages that neither this device nor the nodes have, by era.
+ * @property {Record<number, Range[]>} [gaps] Numbers `n` of messages and changes that neither this device nor the nodes have, by era.
  * @property {Range[]} [unloaded] On a new device: numbers `n` of the history that it has not loaded.
+ * @property {Range[]} [unknownChanges] On a new device: numbers `n` of erasures and group changes that the nodes had dropped. They have no line.
  * @property {number} [uncheckedAfter] On a new device: number `n` after which messages can be missing in spite of the floor.
  * @property {{ seq: number, muted_until?: number, pinned?: boolean, archived?: boolean, unread?: boolean, starred?: string[], timer?: Timer }} [state]
  * @property {Timer} [timer] Setting for disappearing messages.

@@ -2,7 +2,8 @@
 
 import { isStoredEvent } from "../messages/update.js";
 import { isContent, isSilent } from "../model/row.js";
-import { overdueErasures, repeatedRow } from "./eras.js";
+import { repeatedRow } from "./eras.js";
+import { holesOf } from "./holes.js";
 
 /** @import { Input } from "../messages/inputs.js" */
 /** @import { Row } from "../model/row.js" */
@@ -21,32 +22,28 @@ import { overdueErasures, repeatedRow } from "./eras.js";
  */
 export async function storeEvents(host, received, { signal, pass, more }) {
   const { data, messages, user } = host;
-  const isCaughtUp = received.some(({ ev }) => ev === "caught_up");
-  const overdue = isCaughtUp ? overdueErasures(data) : { frames: [], changes: [] };
   // The key of a repeated message is used up, so its stored content takes the numbers of the event.
   const repeated = await Promise.all(received.map((frame) => repeatedRow(messages, data, frame)));
   if (signal.aborted) return;
-  await host.unseal([...received.filter((_, i) => !repeated[i]), ...overdue.frames], true);
+  const fresh = received.filter((_, i) => !repeated[i]);
+  await host.unseal(fresh, true);
   const frames = received.map((frame, i) => (repeated[i] ? withStoredContent(frame, repeated[i]) : frame));
   const written = frames.flatMap(({ ev, d }) => (ev === "message" && isContent(d) ? d.conv : []));
   const requests = await host.requests.find(written);
   if (signal.aborted) return;
   for (const frame of frames) if (frame.ev !== "caught_up" && !isStoredEvent(frame, data, user)) pass(frame);
-  const inputs = [
-    ...inputsOf(
-      host,
-      frames.filter(({ n }) => n),
-    ),
-    ...overdue.frames.map(eventOf),
-  ];
-  return messages.ingest(inputs, { signal, more: (arrived) => [...requests, ...overdue.changes, ...more(arrived)] });
+  const inputs = inputsOf(
+    host,
+    frames.filter(({ n }) => n),
+  );
+  return messages.ingest(inputs, { signal, more: (arrived) => [...requests, ...more(arrived)] });
 }
-
-/** @param {Frame} frame @returns {Input} */
-const eventOf = (frame) => ({ type: "event", frame });
 
 /** Returns the inputs for numbered events. Skipped ones can have changed the roles in each group. @param {Host} host @param {readonly Frame[]} frames @returns {Input[]} */
 function inputsOf({ data, messages }, frames) {
+  const areGapsKnown = !holesOf(data).open.length;
+  /** @param {Frame} frame @returns {Input} */
+  const eventOf = (frame) => ({ type: "event", frame, areGapsKnown });
   return frames.flatMap((frame, i) => {
     const previous = frames[i - 1]?.n ?? data.position?.n ?? Infinity;
     if ((frame.n ?? 0) <= previous + 1) return eventOf(frame);

@@ -2,24 +2,35 @@
 //
 // A hole is stored when the log skips numbers. The nodes then tell which conversations had messages in it, and these get a gap
 // (`messages/gaps.js`). Other devices of the user and the backup fill gaps, and say by their *coverage* which ones are complete.
+// Erasures and group changes count like messages.
 
-import { lackingOf } from "../messages/gaps.js";
-import { readRanges, without } from "../model/ranges.js";
+import { erasWithGaps, gapsOf, presentGapsOf } from "../messages/gaps.js";
+import { readRanges, union, without } from "../model/ranges.js";
+import { forkChanges, sharedUpTo } from "../storage/forks.js";
 
-/** @import { Conv } from "../rookery.js" */
+/** @import { Calls, Conv } from "../rookery.js" */
 /** @import { Input } from "../messages/inputs.js" */
 /** @import { MessageStore } from "../messages/store.js" */
 /** @import { Range } from "../model/ranges.js" */
 /** @import { Change, Data } from "../storage/data.js" */
 /** @import { Host } from "./host.js" */
-/** `isStart`: the device has begun after it, and so has missed no event. @typedef {{ after: number, upTo: number, era: number, isStart?: boolean }} Hole */
+/**
+ * @typedef {object} Hole
+ * @property {number} after
+ * @property {number} upTo
+ * @property {number} era
+ * @property {boolean} [isStart] Whether the device has begun after it, and so has missed no event.
+ * @property {Record<string, Range[]>} [unloaded] Set at the start of an era: the history that the device had not loaded. Such a hole
+ *   is stored even if it is empty, because the nodes' answer about it has the forks.
+ */
 /** `open`: holes that have no gaps yet. `missed`: the last one that is no start, with its time. @typedef {{ open: Hole[], missed?: Hole & { at: number } }} Holes */
 /**
  * Statement of a device that it has all messages of the log `epoch` in `range`, except those in `lacking`.
  *
  * @typedef {{ epoch: string, range: Range, lacking: Record<string, Range[]> }} Coverage
  */
-/** @typedef {Pick<MessageStore, "summaries" | "completeFrom" | "ingest">} Messages */
+/** @typedef {Pick<MessageStore, "summary" | "summaries" | "completeFrom" | "ingest">} Messages */
+/** @typedef {Calls["GET /v1/trimmed"]["ok"]} Trimmed */
 
 /** Key in the table `self`. */
 const HOLES = "holes";
@@ -32,46 +43,68 @@ export const isNewGap = ({ table, key, row }) => table === "self" && key === HOL
 
 /** Returns the changes that store a hole. @param {Pick<Data, "tables">} data @param {Hole} hole @param {number} [at] Time of the cluster. @returns {Change[]} */
 export function holeChanges(data, hole, at = Date.now()) {
-  if (hole.upTo <= hole.after) return [];
+  const isEmpty = hole.upTo <= hole.after;
+  if (isEmpty && !hole.unloaded) return [];
   const { open, missed } = holesOf(data);
   // A login can repeat a hole, as long as no later position is stored.
   const others = open.filter(({ after, era }) => after !== hole.after || era !== hole.era);
-  return [
-    { table: "self", key: HOLES, row: { open: [...others, hole], missed: hole.isStart ? missed : { ...hole, at } } },
-  ];
+  const last = hole.isStart || isEmpty ? missed : { ...hole, unloaded: undefined, at };
+  return [{ table: "self", key: HOLES, row: { open: [...others, hole], missed: last } }];
 }
 
 /** Gives the conversations their gaps. Rejects if the nodes cannot be reached. @param {Host} host @param {AbortSignal} signal */
 export async function locateHoles(host, signal) {
   const { data, messages } = host;
   for (const hole of holesOf(data).open) {
-    const inputs = hole.era === data.era ? await gapsIn(host, hole) : [];
+    const trimmed = hole.era === data.era ? await trimmedIn(host, hole) : undefined;
+    const inputs = trimmed ? gapsIn(messages, hole, trimmed) : [];
     const requests = await host.requests.find(inputs.map(({ conv }) => conv));
     const more = () => {
       const holes = holesOf(data);
       const open = holes.open.filter(({ upTo, era }) => upTo !== hole.upTo || era !== hole.era);
-      return [...requests, { table: "self", key: HOLES, row: { ...holes, open } }];
+      return [...requests, ...forkChanges(trimmed ?? {}), { table: "self", key: HOLES, row: { ...holes, open } }];
     };
     await messages.ingest(inputs, { signal, more });
   }
 }
 
-/** @param {Host} host @param {Hole} hole @returns {Promise<Extract<Input, { type: "gap" }>[]>} */
-async function gapsIn(host, { after, upTo, isStart }) {
-  const { messages } = host;
-  const { since, conversations } = await host.call("GET /v1/trimmed", { after }).catch((error) => {
+/** @param {Host} host @param {Hole} hole @returns {Promise<Trimmed>} */
+function trimmedIn(host, { after, upTo, unloaded }) {
+  return host.call("GET /v1/trimmed", { after: unloaded ? 0 : after }).catch((error) => {
     if (error.retry || error.code === "unauthenticated") throw error;
     // Older nodes keep no record, so any conversation can have lost messages.
-    return { since: upTo, conversations: [] };
+    return { n: upTo, since: upTo, conversations: [] };
   });
+}
+
+/** @param {Messages} messages @param {Hole} hole @param {Trimmed} trimmed @returns {Extract<Input, { type: "gap" | "changeGap" }>[]} */
+function gapsIn(messages, { after, upTo, isStart, unloaded }, { since, conversations, changes }) {
   const unknown = isStart || since <= after ? [] : messages.summaries.filter(({ at }) => at);
   /** @type {{ conv: string, n: number, title?: string }[]} */
   const found = [...conversations, ...unknown.map(({ conv }) => ({ conv, n: since }))];
-  return found.flatMap(({ conv: id, n, title }) => {
+  /** @type {Extract<Input, { type: "gap" }>[]} */
+  const gaps = found.flatMap(({ conv: id, n, title }) => {
     const conv = /** @type {Conv} */ (id);
     // The history of a listed conversation tells its own gap.
     if (isStart && messages.summary(conv).unloaded) return [];
-    return { type: "gap", conv, title, range: [after, Math.min(n, upTo)] };
+    /** @type {Extract<Input, { type: "gap" }>} */
+    const missed = { type: "gap", conv, title, range: [after, Math.min(n, upTo)] };
+    const older = without(unloaded?.[conv] ?? [], [[missed.range[1], Infinity]]);
+    return union([missed.range, ...older]).map((range) => ({ ...missed, range }));
+  });
+  return [...gaps, ...changeGapsIn({ after, upTo, isStart }, changes)];
+}
+
+/**
+ * @param {Pick<Hole, "after" | "upTo" | "isStart">} hole @param {{ conv: string, n: number, title?: string }[]} [changes]
+ * @returns {Extract<Input, { type: "changeGap" }>[]}
+ */
+function changeGapsIn({ after, upTo, isStart }, changes = []) {
+  return changes.flatMap(({ conv, n, title }) => {
+    const end = Math.min(n, upTo);
+    return end > after
+      ? { type: "changeGap", conv: /** @type {Conv} */ (conv), title, isStart, range: [after, end] }
+      : [];
   });
 }
 
@@ -81,14 +114,14 @@ async function gapsIn(host, { after, upTo, isStart }) {
  * @param {Messages} messages @param {Data} data @param {number} [after] Start of the part that matters. @returns {Coverage | undefined}
  */
 export function coverageOf(messages, data, after = 0) {
-  const { position, era } = data;
+  const { position } = data;
   if (!position || holesOf(data).open.length) return;
   const lacking = messages.summaries.map((summary) => {
-    const { conv, countedBefore } = summary;
+    const { conv, countedBefore, unknownChanges = [] } = summary;
     const from = Math.min(messages.completeFrom(conv), position.n);
     // 0.5.0 has stored only where the history that it had not loaded ends.
     const unloaded = summary.unloaded ?? (countedBefore === undefined ? [] : readRanges([[0, from - 1]]));
-    return [conv, without(lackingOf({ ...summary, unloaded }, era), [[0, after]])];
+    return [conv, without(union([...unloaded, ...unknownChanges, ...presentGapsOf(summary, data)]), [[0, after]])];
   });
   return {
     epoch: position.epoch,
@@ -98,15 +131,17 @@ export function coverageOf(messages, data, after = 0) {
 }
 
 /** Closes the gaps that a coverage includes. The caller has stored all its messages. @param {Messages} messages @param {Data} data @param {unknown} coverage */
-export async function applyCoverage(messages, { position, era }, coverage) {
+export async function applyCoverage(messages, data, coverage) {
   const { epoch, range, lacking } = Object(coverage);
-  if (!position || epoch !== position.epoch) return;
   /** @type {Input[]} */
   const inputs = messages.summaries.flatMap((summary) => {
-    const { conv } = summary;
-    const ranges = without(readRanges([range]), readRanges(lacking?.[conv]));
-    const own = lackingOf(summary, era);
-    return `${without(own, ranges)}` === `${own}` ? [] : { type: "covered", conv, ranges };
+    const { conv, unloaded = [], unknownChanges = [] } = summary;
+    const covered = without(readRanges([range]), readRanges(lacking?.[conv]));
+    return [...new Set([data.era, ...erasWithGaps(summary)])].flatMap((era) => {
+      const ranges = without(covered, [[sharedUpTo(data, era, epoch), Infinity]]);
+      const own = [...gapsOf(summary, era), ...(era === data.era ? [...unloaded, ...unknownChanges] : [])];
+      return `${without(own, ranges)}` === `${own}` ? [] : { type: "covered", conv, era, ranges };
+    });
   });
   if (inputs.length) await messages.ingest(inputs);
 }

@@ -2,12 +2,16 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { readErasures } from "../messages/erasures.js";
 import { MessageStore } from "../messages/store.js";
 import { stateOf } from "../model/projection.js";
 import { includes, union, without } from "../model/ranges.js";
 import { memoryStore } from "../rookery.js";
+import { beginEra } from "../sources/eras.js";
+import { storeEvents } from "../sources/event-log.js";
 import { applyCoverage, coverageOf, holeChanges, locateHoles } from "../sources/holes.js";
 import { Data } from "../storage/data.js";
+import { GapLines } from "../views/gap-lines.js";
 
 const conv = "u:bob";
 
@@ -16,11 +20,18 @@ async function device() {
   const data = new Data(memoryStore());
   await data.commit([{ table: "self", key: "position", row: { n: 100, epoch: "e" } }]);
   const messages = new MessageStore(data, { user: "ann" });
-  const miss = async (after, upTo, call) => {
-    await data.commit(holeChanges(data, { after, upTo, era: 0 }));
-    await locateHoles({ data, messages, call, requests: { find: async () => [] } }, new AbortController().signal);
+  const { signal } = new AbortController();
+  const locate = (call) => locateHoles({ data, messages, call, requests: { find: async () => [] } }, signal);
+  const miss = async (after, upTo, call, isStart) => {
+    await data.commit(holeChanges(data, { after, upTo, era: 0, isStart }));
+    await locate(call);
   };
-  return { data, messages, miss, gaps: (of = conv) => messages.summary(of).gaps?.[0] ?? [] };
+  /** Begins the epoch "f", whose log has dropped all up to 100. `fork`: number up to which it equals the old one. */
+  const renew = async (fork, conversations = []) => {
+    await beginEra({ data, messages }, { n: 100, epoch: "f", head: 100 }, signal);
+    await locate(async () => ({ epoch: "f", since: 0, conversations, forks: fork && [{ epoch: "e", n: fork }] }));
+  };
+  return { data, messages, miss, renew, gaps: (of = conv, era = 0) => messages.summary(of).gaps?.[era] ?? [] };
 }
 
 const trimmed = (n) => async () => ({ since: 0, conversations: [{ conv, n }] });
@@ -47,6 +58,65 @@ test("a gap keeps only the part that the other device lacks, too", async () => {
   assert.deepEqual(laptop.gaps(), [[10, 20]]);
 });
 
+test("gaps and coverages of an earlier epoch count up to its fork", async () => {
+  for (const [fork, left, lacking] of [
+    [100, [], [[10, 50]]],
+    [30, [[30, 50]], [[10, 30]]],
+    [undefined, [[10, 50]], [[10, 50]]],
+  ]) {
+    const { data, messages, miss, renew, gaps } = await device();
+    await miss(10, 60, trimmed(50));
+    await renew(fork);
+    assert.deepEqual(coverageOf(messages, data).lacking, { [conv]: lacking });
+    await applyCoverage(messages, data, { epoch: "f", range: [0, 100], lacking: {} });
+    assert.deepEqual(gaps(), left);
+    await applyCoverage(messages, data, { epoch: "e", range: [0, 100], lacking: {} });
+    assert.deepEqual(gaps(), []);
+  }
+});
+
+test("the dropped history that a new device had not loaded is a gap after a renewal, until it is covered", async () => {
+  const { data, messages, renew, gaps } = await device();
+  const marks = { received: 0, readUpTo: 0, delivered: 0, read: 0 };
+  await messages.ingest([{ type: "listed", conv, marks, start: { at: 5, unread: 0, completeFrom: 91 } }]);
+  await renew(30, [{ conv, n: 40 }]);
+  assert.deepEqual(gaps(conv, 1), [[0, 40]]);
+  await applyCoverage(messages, data, { epoch: "e", range: [0, 100], lacking: {} });
+  assert.deepEqual(gaps(conv, 1), [[30, 40]]);
+});
+
+test("a hole that is still open at a renewal gets its gaps afterwards", async () => {
+  const { miss, renew, gaps } = await device();
+  await assert.rejects(miss(10, 60, () => Promise.reject({ retry: true })));
+  await renew(100, [{ conv, n: 50 }]);
+  assert.deepEqual(gaps(conv, 1), [[10, 50]]);
+});
+
+test("a gap line stands between the messages from before a renewal, up to its fork", async () => {
+  const { data, renew } = await device();
+  await renew(60);
+  const linesAt = (era, upTo) => {
+    const entries = [20, 50, 90].map((n) => ({ row: { era, n, at: n } }));
+    const summary = { conv, gaps: { 1: [[0, upTo]] } };
+    const all = new GapLines().addTo([1, 2, 3], { entries, isAtStart: true }, summary, { starred: [] }, () => 0, data);
+    return all.findIndex(({ change }) => change);
+  };
+  // The era -1 is from before the start of this device.
+  assert.deepEqual([linesAt(0, 40), linesAt(-1, 40), linesAt(0, 70)], [1, 1, 3]);
+});
+
+test("a cleared chat shows no gap from before a renewal", async () => {
+  const { messages, renew } = await device();
+  const clear = (epoch, n) =>
+    messages.ingest([{ type: "deletion", deletion: { conv, epoch, n, at: 5, seq: 0, remove: false } }]);
+  const cleared = () => [0, 1].map((era) => messages.deletions.clearedUpTo(conv, era));
+  await clear("e", 70);
+  await renew(60);
+  assert.deepEqual(cleared(), [70, 60]);
+  await clear("f", 100);
+  assert.deepEqual(cleared(), [Infinity, 100]);
+});
+
 test("a hole outlasts a failure, and without a record each conversation has a gap", async () => {
   const { data, messages, miss, gaps } = await device();
   const marks = { received: 0, readUpTo: 0, delivered: 0, read: 0 };
@@ -65,6 +135,58 @@ test("on a new device, only the dropped part of the history becomes a gap", asyn
   assert.deepEqual([gaps(), coverageOf(messages, data).lacking], [[], { [conv]: [[0, 60]] }]);
   await messages.ingest([{ type: "page", conv, rows: [], from: 0, to: 61, trimmed: 40 }]);
   assert.deepEqual(gaps(), [[0, 40]]);
+});
+
+/** Returns an answer in which only erasures or group changes were dropped. */
+const changed =
+  (...changes) =>
+  async () => ({ since: 0, conversations: [], changes });
+
+async function storeText({ messages }) {
+  const row = { conv, mid: "01KDVDNA00T3Y8Q5ZC7R2M9XWB", from: "bob", n: 5, seq: 1, at: 5, kind: "text", body: "Hi" };
+  await messages.ingest([{ type: "copy", row }]);
+}
+
+test("a missed change is a gap, except in a conversation that it cannot affect", async () => {
+  const laptop = await device();
+  await storeText(laptop);
+  const changes = [{ conv }, { conv: "g:joined", title: "Club" }, { conv: "u:deleted" }, { conv: "g:left" }];
+  await laptop.miss(10, 60, changed(...changes.map((each) => ({ ...each, n: 20 }))));
+  assert.deepEqual(
+    changes.map((each) => laptop.gaps(each.conv)),
+    [[[10, 20]], [[10, 20]], [], []],
+  );
+});
+
+test("a new device closes no gap of a change from before its start, and has it only with older messages", async () => {
+  const [laptop, phone, tablet] = [await device(), await device(), await device()];
+  await storeText(laptop);
+  await laptop.miss(10, 60, changed({ conv, n: 20 }));
+  for (const each of [phone, tablet]) await each.miss(0, 60, changed({ conv, n: 20 }), true);
+  await applyCoverage(laptop.messages, laptop.data, coverageOf(phone.messages, phone.data));
+  assert.deepEqual([laptop.gaps(), phone.gaps()], [[[10, 20]], []]);
+
+  await Promise.all([phone, tablet].map(storeText));
+  await applyCoverage(phone.messages, phone.data, coverageOf(laptop.messages, laptop.data));
+  await applyCoverage(tablet.messages, tablet.data, { epoch: "e", range: [0, 30], lacking: {} });
+  assert.deepEqual([phone.gaps(), tablet.gaps()], [[[10, 20]], []]);
+  assert.deepEqual(coverageOf(tablet.messages, tablet.data).lacking, {});
+});
+
+test("the erasure of a missing message is passed on only if the device can lack a visible one", async () => {
+  const { data, messages, miss } = await device();
+  const host = { data, messages, user: "ann", unseal: async () => {}, requests: { find: async () => [] } };
+  const options = { signal: new AbortController().signal, more: () => [] };
+  const erase = (mid, of = conv) => storeEvents(host, [{ ev: "erased", n: 101, d: { conv: of, mid } }], options);
+  await erase("story");
+  await data.commit(holeChanges(data, { after: 10, upTo: 60, era: 0 }));
+  await erase("in a hole");
+  await miss(10, 60, trimmed(50));
+  await erase("in a gap");
+  await erase("story", "u:carl");
+  const passed = [];
+  for await (const page of readErasures(data)) passed.push(...page.map(({ mid }) => mid));
+  assert.deepEqual(passed, ["in a gap", "in a hole"]);
 });
 
 test("check marks leave out an expired range", async () => {

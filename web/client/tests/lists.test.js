@@ -259,3 +259,13 @@ test("a followed message shows its edit, and goes with its erasure, its deletion
   assert.deepEqual(shown, ["erased", undefined, "erased", undefined]);
   for (const end of ends) end();
 });
+
+test("the list hides a preview that disappears without a connection, and the store keeps it", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
+  const { chat, say } = await device();
+  const { mid } = await say("secret", { ttl_s: 60 });
+  assert.equal(chat.conversations.value[0].last.body, "secret");
+  t.mock.timers.tick(61_000);
+  assert.equal(chat.conversations.value[0].last.body, "");
+  assert.equal((await chat.messages.find(conv, mid)).body, "secret");
+});

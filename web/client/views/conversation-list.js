@@ -13,10 +13,15 @@ import { Projector } from "./projector.js";
 /** @import { Summary } from "../model/summary.js" */
 /** @import { Local } from "./projector.js" */
 
+/** Longest pause before the list looks for previews that have disappeared, in milliseconds. A timeout of 25 days overflows. */
+const PAUSE_MAX = 86_400_000;
+
 export class List {
   #host;
   /** @type {Map<string, Conversation>} */
   #items = new Map();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #expiryTimer;
   conversations = live(/** @type {readonly Conversation[]} */ ([]));
   unread = live(0);
 
@@ -83,6 +88,19 @@ export class List {
     items.sort((a, b) => +b.pinned - +a.pinned || at(b) - at(a));
     this.conversations.set(items);
     this.unread.set(totalUnread(items));
+    this.#hideOnTime(items);
+  }
+
+  /** Without a connection, no write ends the preview of a disappearing message. @param {readonly Conversation[]} items */
+  #hideOnTime(items) {
+    clearTimeout(this.#expiryTimer);
+    const timed = items.filter(({ last }) => last?.expiresAt && !last.erased);
+    if (!timed.length) return;
+    const next = timed.reduce((first, { last }) => Math.min(first, last?.expiresAt ?? Infinity), Infinity);
+    const hide = () => this.refresh(timed.map(({ conv }) => conv));
+    this.#expiryTimer = setTimeout(hide, Math.min(next - Date.now(), PAUSE_MAX));
+    // A program in Node.js must end after `close`.
+    Object(this.#expiryTimer).unref?.();
   }
 }
 

@@ -1,11 +1,13 @@
 // Gap lines: show where a conversation lacks messages. They follow from its summary, and are no stored rows.
 
 import { project } from "../model/projection.js";
+import { isAtOrAfter } from "../storage/forks.js";
 
 /** @import { Message } from "../rookery.js" */
 /** @import { Context } from "../model/projection.js" */
 /** @import { Row } from "../model/row.js" */
 /** @import { Summary } from "../model/summary.js" */
+/** @import { Log } from "../storage/forks.js" */
 /** @import { Timeline } from "./timeline.js" */
 
 export class GapLines {
@@ -16,9 +18,10 @@ export class GapLines {
    * Returns the messages of a timeline with a line for each gap in its loaded part.
    *
    * @param {Message[]} messages One for each entry of the timeline. @param {Timeline} timeline
-   * @param {Summary} summary @param {Context} context @param {number} [cleared] Number up to which the user has deleted all messages.
+   * @param {Summary} summary @param {Context} context
+   * @param {(era: number) => number} cleared Number up to which the user has deleted all messages. @param {Log} log
    */
-  addTo(messages, { entries, isAtStart }, { conv, gaps = {} }, context, cleared = 0) {
+  addTo(messages, { entries, isAtStart }, { conv, gaps = {} }, context, cleared, log) {
     const old = this.#lines;
     this.#lines = new Map();
     /** @type {Map<number, Message>} */
@@ -27,10 +30,10 @@ export class GapLines {
       const era = Number(name);
       for (const [, upTo] of ranges) {
         // A new device can have the last message of a gap from the list of conversations.
-        const next = entries.findIndex(({ row }) => ((row.era ?? 0) - era || (row.n ?? Infinity) - upTo) >= 0);
+        const next = entries.findIndex(({ row }) => isAtOrAfter(log, row, era, upTo));
         const place = next < 0 ? entries.length : next;
         const isLoaded = place ? !entries[place - 1].gapAfter : isAtStart;
-        if (!isLoaded || (era === context.era && upTo <= cleared)) continue;
+        if (!isLoaded || upTo <= cleared(era)) continue;
         const key = `gap ${era} ${upTo}`;
         const at = (entries[place - 1] ?? entries[place])?.row.at ?? old.get(key)?.at ?? Date.now();
         const change = { conv, seq: 0, at, by: context.me, change: "gap" };

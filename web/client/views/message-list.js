@@ -205,8 +205,10 @@ export class MessageList {
       waiting.filter(isShown).map((row) => project(row, unsentRelations(relations, row), context)),
     );
     const { summary } = this.#projector;
-    const cleared = summary.gaps && deletions.presentCut(this.#conv)?.n;
-    const withGaps = timeline ? this.#gapLines.addTo(stored, timeline, summary, context, cleared) : stored;
+    const cleared = (/** @type {number} */ era) => deletions.clearedUpTo(this.#conv, era);
+    const withGaps = timeline
+      ? this.#gapLines.addTo(stored, timeline, summary, context, cleared, this.#host.data)
+      : stored;
     const calls = shownCalls(this.#host, this.#conv).map((record) => callLineOf(record, context));
     const all = [
       ...withCallLines(withGaps, calls, !!timeline?.isAtStart),

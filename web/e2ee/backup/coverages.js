@@ -27,7 +27,7 @@ export async function coverageLine({ chat, device, vault }, coverage) {
     const isExact = mids.length <= EXACT_MAX;
     const read = isExact ? mids : [mids[0], mids[mids.length - 1]];
     const rows = await Promise.all(read.map((mid) => messagesOf(chat).find(conv, mid)));
-    const numbers = rows.flatMap((row) => (row?.n && (row.era ?? 0) === chat.data.era ? row.n : []));
+    const numbers = rows.flatMap((row) => row?.n ?? []);
     if (!numbers.length) continue;
     /** @type {[number, number][]} */
     const ranges = isExact ? numbers.map((n) => [n - 1, n]) : [[Math.min(...numbers) - 1, Math.max(...numbers)]];

@@ -1,8 +1,8 @@
 // Local rows: finds the messages of this device that a backup lacks, and stores those of a backup. A stored content is never
 // replaced, except by its erasure.
 
-import { TIMER, isSilent, isUnreadable, messagesOf, timeOf } from "../../client/encryption-port.js";
-import { erase, storeCopies, unmarked } from "../chat-rows.js";
+import { TIMER, erasuresOf, isMid, isSilent, isUnreadable, messagesOf, timeOf } from "../../client/encryption-port.js";
+import { erase, storeCopies, takeErasures, unmarked } from "../chat-rows.js";
 import { opened } from "../opened-message.js";
 import { SEGMENT_LENGTH } from "./layout.js";
 import { deletionOf, keyOf, lineOf, rowOf } from "./lines.js";
@@ -73,6 +73,7 @@ export class LocalRows {
   async *unsaved(convs) {
     await this.#chat.data.idle;
     yield this.deletions.all.map((deleted) => ({ deleted })).filter((line) => this.#isUnsaved(line));
+    for (const conv of convs ?? [undefined]) yield* this.#unsavedErasures(conv);
     const at = (/** @type {Conv} */ conv) => this.#messages.summary(conv).at;
     const all = [...(convs ?? this.#messages.conversations)].sort((a, b) => at(b) - at(a));
     /** Time of the oldest message that was read. @type {Map<Conv, string | undefined>} */
@@ -88,9 +89,20 @@ export class LocalRows {
     }
   }
 
+  /** Returns the missing lines for erased messages that this device lacks. @param {Conv} [conv] Default: all. */
+  async *#unsavedErasures(conv) {
+    for await (const page of erasuresOf(this.#chat, conv)) {
+      // No backup has a disappearing message, and each device ends one by itself.
+      const lines = page.flatMap(({ conv, mid, ttl_s }) => (isMid(mid) && !ttl_s ? { erased: mid, conv } : []));
+      yield lines.filter((line) => this.#isUnsaved(line));
+    }
+  }
+
   /** @param {Line} line */
   #isUnsaved(line) {
-    return !this.#inventory.find(keyOf(line) ?? "", line.conv);
+    const entry = this.#inventory.find(keyOf(line) ?? "", line.conv);
+    // Only an erasure with its place shows where the message was.
+    return !entry || (!!line.erased && line.at > 0 && !entry.at);
   }
 
   /** Returns the missing lines of some messages and of their relations. @param {Row[]} rows */
@@ -124,6 +136,8 @@ export class LocalRows {
     for (const { erased } of lines) if (erased) this.#erased.add(erased);
     const deletions = lines.flatMap((line) => deletionOf(line) ?? []);
     if (deletions.length) await this.#messages.ingest(deletions.map((deletion) => ({ type: "deletion", deletion })));
+    const placeless = lines.flatMap((line) => (line.erased && !rowOf(line, log) ? { ...line, mid: line.erased } : []));
+    await takeErasures(this.#chat, this.#vault, placeless);
     const rows = lines
       .flatMap((line) => rowOf(line, log) ?? [])
       .filter((row) => {

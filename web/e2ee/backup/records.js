@@ -6,6 +6,7 @@
 import { messagesOf, readTimer } from "../../client/encryption-port.js";
 import { contactRecords, takeContacts } from "../contact-records.js";
 import { allAudiences, takeAudiences } from "../earlier-messages/audiences.js";
+import { chainStartLines, takeChainStartLines } from "../earlier-messages/chain-start.js";
 import { allNicknames, takeNicknames } from "../nicknames.js";
 import { coverageLine, keepCoverage } from "./coverages.js";
 import { hashOfRecord } from "./inventory.js";
@@ -52,7 +53,7 @@ export class Records {
 
   /** Returns the records to write. @returns {Promise<Line[]>} */
   async unsaved() {
-    const { directory, vault } = this.#parts;
+    const { device, directory, vault } = this.#parts;
     const bases = new Map((await vault.all(TABLE)).map(({ key, hash }) => [key, hash]));
     const lines = [];
     for (const line of await this.#present()) {
@@ -67,12 +68,9 @@ export class Records {
         lines.push({ ...line, at: Math.max(directory.clock.now(), (saved?.at ?? 0) + 1) });
     }
     // These never change.
-    const audiences = (await allAudiences(vault)).filter((line) => !this.#inventory.entries.has(keyOf(line) ?? ""));
-    return [
-      ...lines,
-      ...this.#unsavedNicknames(),
-      ...audiences.map((line) => ({ ...line, at: directory.clock.now() })),
-    ];
+    const fixed = [...(await allAudiences(vault)), ...(await chainStartLines(vault, directory, device.user))];
+    const added = fixed.filter((line) => !this.#inventory.entries.has(keyOf(line) ?? ""));
+    return [...lines, ...this.#unsavedNicknames(), ...added.map((line) => ({ ...line, at: directory.clock.now() }))];
   }
 
   /** All devices agree on a nickname by the time of its change, so it needs no base. @returns {Line[]} */
@@ -102,6 +100,7 @@ export class Records {
       vault,
       lines.filter((line) => line.audience),
     );
+    if (isTrusted) await takeChainStartLines(vault, lines);
     const nicknames = lines.flatMap(({ setting, value: name, at }) =>
       `${setting}`.startsWith(NICKNAME) ? { user: setting.slice(NICKNAME.length), name, at } : [],
     );

@@ -22,6 +22,7 @@
  * @property {number} [verifiedAt] Time of the last download that only checked a segment.
  * @property {string[]} [missing] Attachments that the nodes lack, until this device has looked for its copies.
  * @property {boolean} [isHistoryDue] Whether restored messages wait for their comparison with the nodes' history.
+ * @property {string} [epoch] Of the log at the last write.
  * @property {boolean} [isCoverageDue] Whether this device has saved lines after its last coverage.
  */
 

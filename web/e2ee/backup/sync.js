@@ -94,8 +94,10 @@ export class Sync {
 
     const lost = await inventory.retain(writer.segments);
     const convs = options.convs && new Set([...options.convs, ...lost]);
-    const { isCoverageDue: wasDue = false } = await this.#status.read();
-    const isCoverageDue = await writer.addUnsaved(convs, options.coverage, wasDue);
+    const { epoch } = this.#workspace.rows.log;
+    const { isCoverageDue: wasDue = false, epoch: before = epoch } = await this.#status.read();
+    // Not each renewal leaves a fork, by which the coverage of the earlier epoch stays valid.
+    const isCoverageDue = await writer.addUnsaved(convs, options.coverage, wasDue || epoch !== before);
     await writer.compact();
     const root = await writer.finish(served, !!options.isRepair);
     const { head } = base;
@@ -104,7 +106,7 @@ export class Sync {
     const isSame = base.isIntact && key === base.key && JSON.stringify(root) === JSON.stringify(base.root);
     if (!isSame || !isForAll || options.isRepair)
       await this.#commit({ n: served.n + 1, at: directory.clock.now(), chain: own.chain, spares, key, root });
-    if (isCoverageDue !== wasDue) await this.#status.update(() => ({ isCoverageDue }));
+    await this.#status.update(() => ({ isCoverageDue, epoch }));
     await records.saved();
     await inventory.retain(writer.segments);
     await this.#reader.repair(writer.segments);

@@ -1,7 +1,7 @@
 // Answer reader: stores messages that other devices have sent again.
 
 import { TIMER, applyCoverage, isSilent, isUnreadable, messagesOf } from "../../client/encryption-port.js";
-import { erase, loadAll, rowOf, storeCopies, unmarked } from "../chat-rows.js";
+import { loadAll, rowOf, storeCopies, takeErasures, unmarked } from "../chat-rows.js";
 import { takeContacts } from "../contact-records.js";
 import { endRow, forgetContent } from "../content-copies.js";
 import { audienceIn, fieldsIn } from "../content-form.js";
@@ -10,7 +10,9 @@ import { clusterTime, handedContent, isFrom, opened } from "../opened-message.js
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 import { linesOf } from "./answer-files.js";
 import { takeAudiences } from "./audiences.js";
+import { takeChainStart } from "./chain-start.js";
 import { reportStory, storeGroupChange, storePlaceholder } from "./extras.js";
+import { takeAskedOnce } from "./missed-changes.js";
 import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier, wantedRow } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
@@ -73,16 +75,20 @@ export class AnswerReader {
       this.#vault,
       extras.flatMap(({ audience }) => audience ?? []),
     );
+    await takeChainStart(this.#vault, extras.find(({ start }) => start)?.start);
+    await takeErasures(
+      this.#chat,
+      this.#vault,
+      extras.map(({ erased }) => erased),
+    );
     for (const extra of extras) await this.#takeExtra(extra);
   }
 
   /** @param {NonNullable<Earlier["extra"]>} extra */
-  async #takeExtra({ group, story, erased, unreadable, coverage }) {
+  async #takeExtra({ group, story, unreadable, coverage }) {
     if (coverage) await applyCoverage(messagesOf(this.#chat), this.#chat.data, coverage);
     const placeholder = unreadable && (await storePlaceholder(this.#chat, unreadable));
     if (placeholder) await this.#vault.write([wantedRow(placeholder, Date.now())]);
-    const stored = erased && (await messagesOf(this.#chat).findAny({ conv: erased.conv, mid: `${erased.mid}` }));
-    if (stored && !stored.erased) await erase(this.#chat, this.#vault, stored);
     if (story) await reportStory(this.#chat, story);
     const conv = group && (await storeGroupChange(this.#chat, group));
     if (conv) this.#grown.add(conv);
@@ -107,6 +113,8 @@ export class AnswerReader {
             ? /** @type {Row} */ (message)
             : undefined;
         const stored = place && (await messagesOf(this.#chat).findAny(place));
+        // A notice about edits can name the id of another user's message.
+        if (stored && !isAccepted(from, this.#me, stored.from)) return;
         if (stored) {
           const row =
             opened(stored, message, clusterTime(this.#chat)) ?? (isOwn ? unmarked(stored, message) : undefined);
@@ -114,13 +122,18 @@ export class AnswerReader {
         } else if (isOwn && message.conv && (kind[0] !== "." || kind === TIMER || message.reply_to)) {
           found.push(rowOf(message, this.#chat.data.era));
           this.#grown.add(message.conv);
+        } else if (wanted?.header) {
+          await takeAskedOnce(this.#chat, this.#vault, wanted.header, message);
         } else if (wanted && kind === ".story") {
           await reportStory(this.#chat, { mid, body, conv: wanted.conv, from: wanted.from });
         } else {
           // An answer for another device can be about an erased message. If the chat loads it after all, this device asks again.
-          if (deletions.hasId(mid) || !(wanted || wantsAll)) return;
+          if (deletions.hasId(mid) || !(wanted || (wantsAll && !(await this.#isGone(message))))) return;
           // The chat asks for the content when it loads the message.
-          const until = this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
+          const until = Math.min(
+            this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR),
+            latestEndOf(message, this.#clock.now()),
+          );
           changes.push(
             { table: "contents", key: [mid, from], row: { by: from, ...handedContent(message) } },
             endRow([mid, from], until),
@@ -134,6 +147,14 @@ export class AnswerReader {
     );
     await storeCopies(this.#chat, found);
     if (changes.length) await this.#vault.write(changes);
+  }
+
+  /** Whether a message without a place, or the one that it is about, is erased or deleted. @param {Earlier} message */
+  async #isGone(message) {
+    const conv = /** @type {Conv | undefined} */ (message.origin?.conv);
+    const mid = (isSilent(message) && message.e?.r) || message.mid;
+    // The library of 0.5.0 lacks this method.
+    return !!conv && !!(await messagesOf(this.#chat).isGone?.(conv, mid));
   }
 
   /**
@@ -189,6 +210,9 @@ export class AnswerReader {
     return content || !isUnreadable(stored) ? "done" : "missing";
   }
 }
+
+/** Returns the time by which a message has disappeared, whenever it was sent. @param {Earlier} message @param {number} now */
+const latestEndOf = ({ ttl_s, e }, now) => endOf({ at: now, ttl_s }, e);
 
 /** @param {AsyncGenerator<string[]>} parts */
 async function* earlierIn(parts) {

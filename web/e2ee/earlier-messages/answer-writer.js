@@ -3,15 +3,18 @@
 import { DELETE, coverageOf, isUnencrypted, messagesOf, sharedBy } from "../../client/encryption-port.js";
 import { hasBeenWriter } from "../bot-chains.js";
 import { earlierOf, readable } from "../chat-rows.js";
+import { findCopy } from "../content-copies.js";
 import { audienceIn, writtenFields } from "../content-form.js";
 import { isSpare } from "../device-chain.js";
 import { hasPredecessor } from "../ended-chains.js";
 import { envelopeOf } from "../envelope.js";
 import { sendNicknames } from "../nicknames.js";
-import { CONTENT_MAX, expiredGroupRows, streamOf, streamsFor } from "../streams.js";
+import { CONTENT_MAX, streamOf } from "../streams.js";
 import { storeText } from "./answer-files.js";
 import { findAudience, isRecordedChain } from "./audiences.js";
+import { chainStartEntries } from "./chain-start.js";
 import { audienceEntries, contactEntries, coverageEntry, readableWithExtras } from "./extras.js";
+import { Renewals } from "./renewals.js";
 import {
   AGAIN,
   EARLIER,
@@ -27,12 +30,13 @@ import {
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { ChatPort } from "../../client/encryption-port.js" */
-/** @import { Content, ContentRow } from "../content-copies.js" */
+/** @import { Content } from "../content-copies.js" */
 /** @import { Devices, Directory } from "../device-directory.js" */
 /** @import { OwnDevice } from "../own-device.js" */
 /** @import { Change, Vault } from "../vault.js" */
 /** @import { AudienceRecord } from "./audiences.js" */
 /** @import { Task } from "./exchange.js" */
+/** @import { PresenceGuard } from "./presence-guard.js" */
 /** @import { Earlier, Place } from "./rules.js" */
 /** `allowed`: the asking user gets a message. `needs agreement`: only after the user of this device has accepted new keys. @typedef {"allowed" | "needs agreement"} Permission */
 /** Asked message, with its stream. @typedef {{ message: Earlier, stream: string, permission: Permission }} Found */
@@ -51,20 +55,24 @@ export class AnswerWriter {
   #device;
   #vault;
   #directory;
+  #guard;
   #post;
+  #renewals;
   /** Messages that another device of the user has sent to the user's devices, and when. @type {Map<string, number>} */
   #sent = new Map();
 
   /**
-   * @param {ChatPort} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory
+   * @param {ChatPort} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {PresenceGuard} guard
    * @param {(conv: Conv, content: Content) => Promise<void>} post Encrypts and sends a message.
    */
-  constructor(chat, device, vault, directory, post) {
+  constructor(chat, device, vault, directory, guard, post) {
     this.#chat = chat;
     this.#device = device;
     this.#vault = vault;
     this.#directory = directory;
+    this.#guard = guard;
     this.#post = post;
+    this.#renewals = new Renewals(device, vault, directory);
   }
 
   /** Another device of the user has answered. @param {string} user Asking user. @param {Iterable<string>} mids */
@@ -86,11 +94,38 @@ export class AnswerWriter {
     const { from, device, body, at } = task;
     const { user: me, device: own } = this.#device;
     const question = readQuestion(body);
+    if (from !== me && !question.all) {
+      const mids = await this.#ownAmong(task, question, isBehind);
+      if (!mids.length) return;
+      await this.#guard.loadSettings();
+      if (this.#guard.isBlocked(from)) return;
+      if (mids.length < question.mids.length) await this.#keep(task, mids, question.places);
+      question.mids = mids;
+    }
     const devices = [...((await this.#directory.known(me))?.active.keys() ?? [])].filter((name) => !isSpare(name));
     const due = at + turnOf(devices, own, from === me ? device : undefined);
     if (due > Date.now()) return due;
     if (!question.all) return this.#answerSome(task, question, isBehind);
     if (from === me && !question.except?.includes(own)) return this.#answerAll(device, at, question.after);
+  }
+
+  /**
+   * Returns the asked messages that the user may have written. Each member gets the questions in a group.
+   *
+   * @param {Task} task @param {{ mids: string[], places?: Record<string, Place> }} question @param {boolean} isBehind
+   */
+  async #ownAmong({ conv }, { mids, places }, isBehind) {
+    const mayBeOwn = async (/** @type {string} */ mid) => {
+      const place = { conv, ...places?.[mid] };
+      /** @type {{ from?: string } | undefined} */
+      const known =
+        (await findCopy(this.#vault, mid)) ??
+        (await messagesOf(this.#chat).findAny({ conv: place.conv, mid, reply_to: place.target }));
+      // Older versions have stored copies without their sender.
+      return known ? (known.from ?? this.#device.user) === this.#device.user : isBehind;
+    };
+    const areOwn = await Promise.all(mids.map(mayBeOwn));
+    return mids.filter((_, i) => areOwn[i]);
   }
 
   /** @param {Task} task @param {{ mids: string[], places?: Record<string, Place> }} question @param {boolean} isBehind */
@@ -112,37 +147,35 @@ export class AnswerWriter {
       (await this.#findCopy(task, chain, mid)) ??
       (chain && !isBehind ? this.#findRecorded(chain, { conv, mid, ...places?.[mid] }) : undefined);
     const found = await Promise.all(mids.map(find));
-    const allowed = found.flatMap((each) => (each?.permission === "allowed" ? each : []));
+    const permitted = found.flatMap((each) => (each?.permission === "allowed" ? each : []));
+    const held = chain
+      ? await this.#guard.heldFor(
+          from,
+          permitted.map(({ stream }) => stream),
+        )
+      : [];
+    const allowed = permitted.filter(({ stream }) => !held.includes(stream));
     const messages = allowed.map(({ message }) => message);
     if (from === me) await this.#addStored(messages, mids);
     if (messages.length) {
-      const streams = allowed.flatMap(({ stream }) => streamsFor(stream, me));
-      await this.#renewSoon(new Set([streamOf(me, `u:${from}`, me), ...streams]));
       // A group can have newer members, so the answer is for the asking user alone.
-      await this.#send(`u:${from}`, [new Blob(messages.map(lineOf))]);
+      await this.#renewals.withAnswer(task, allowed, () => this.#send(`u:${from}`, [new Blob(messages.map(lineOf))]));
       await this.#vault.write(messages.map(({ mid }) => given(from, mid, now)));
     }
-    const rest = mids.filter((_, i) => found[i]?.permission !== "allowed");
+    const rest = mids.filter((_, i) => (found[i] ? !allowed.includes(found[i]) : isBehind));
     const needsAgreement = found.some((each) => each?.permission === "needs agreement");
-    if (!chain || !rest.length || !(isBehind || needsAgreement)) return;
-    const row = { ...task, body: JSON.stringify({ mids: rest, places }) };
-    if (rest.length < asked.length) await this.#vault.write([{ table: "tasks", key: task.mid, row }]);
-    if (!needsAgreement) return now + BEHIND_FOR;
+    if (!chain || !rest.length) return;
+    if (rest.length < asked.length) await this.#keep(task, rest, places);
+    if (!needsAgreement) return isBehind ? now + BEHIND_FOR : Infinity;
     await this.#directory.markNew(chain);
     return Infinity;
   }
 
-  /**
-   * Lets the next messages begin new groups. The asking device has no keys for those of these streams, and perhaps none for the
-   * answer.
-   *
-   * @param {Iterable<string>} streams
-   */
-  #renewSoon(streams) {
-    return this.#vault.locked(async () => {
-      const rows = (await Promise.all([...streams].map((stream) => this.#vault.all("groups", stream)))).flat();
-      await this.#vault.write(expiredGroupRows(rows));
-    });
+  /** Stores the part of a question that has to wait. @param {Task} task @param {string[]} mids @param {Record<string, Place>} [places] */
+  #keep(task, mids, places) {
+    const rest = places && Object.fromEntries(mids.map((mid) => [mid, places[mid]]));
+    const row = { ...task, body: JSON.stringify({ mids, places: rest }) };
+    return this.#vault.write([{ table: "tasks", key: task.mid, row }]);
   }
 
   /**
@@ -152,9 +185,7 @@ export class AnswerWriter {
    * @returns {Promise<Found | undefined>}
    */
   async #findCopy({ from, conv }, chain, mid) {
-    const { key } = (await this.#vault.get("mids", mid)) ?? {};
-    /** @type {ContentRow | undefined} */
-    const row = key && (await this.#vault.get("contents", key));
+    const row = await findCopy(this.#vault, mid);
     const { user: me } = this.#device;
     const now = this.#directory.clock.now();
     if (!row || !isFor({ from, conv, isWriter: hasBeenWriter(chain) }, me, row, now)) return;
@@ -233,6 +264,7 @@ export class AnswerWriter {
     const coverage = coverageOf(messagesOf(this.#chat), this.#chat.data, after);
     // The keys of the contacts come first, because the new device may be about to write to them.
     const records = [...(await contactEntries(this.#directory, me)), ...(await audienceEntries(this.#vault))];
+    records.push(...(await chainStartEntries(this.#vault, this.#directory, me)));
     const pages = [new Blob(records.filter(({ mid }) => !this.#isSent(mid, asked)).map(lineOf))];
     for await (const page of readableWithExtras(this.#chat, this.#directory.clock.now(), after))
       pages.push(new Blob(page.filter(({ mid }) => !this.#isSent(mid, asked)).map(lineOf)));

@@ -1,35 +1,26 @@
 // Exchange of earlier messages: asks other devices for messages that this one cannot read, and answers such questions.
 //
-// `rules.js` decides who asks and who may get an answer, with the help of `memberships.js` in groups. `answer-writer.js`
-// sends messages again, `answer-reader.js` stores them, and `answer-files.js` carries long answers as files.
+// `rules.js` decides who asks and who may get an answer, with the help of `memberships.js` in groups. `question-writer.js` asks.
+// `answer-writer.js` sends messages again, when `presence-guard.js` lets it. `answer-reader.js` stores them, and `answer-files.js`
+// carries long answers as files.
 // `audiences.js` records for whom a message was encrypted, and `transfer.js` asks the user's other devices for all messages.
 
-import { DELETE, NICKNAMES, holesOf, isNewGap } from "../../client/encryption-port.js";
-import { isWriter } from "../bot-chains.js";
+import { DELETE, NICKNAMES, holesOf, isNewGap, live } from "../../client/encryption-port.js";
 import { readableContent } from "../chat-rows.js";
 import { withRetry } from "../device-directory.js";
 import { random, toHex } from "../encoding.js";
 import { GroupHistory } from "../group-history/history.js";
 import { SETTING } from "../group-history/rules.js";
-import { countDevices } from "../public-account.js";
 import { canBeSender, KEEP_FOR } from "../streams.js";
 import { AnswerReader } from "./answer-reader.js";
 import { AnswerWriter } from "./answer-writer.js";
+import { chainStartOf } from "./chain-start.js";
 import { coverageId, isRecordId } from "./extras.js";
 import { Memberships } from "./memberships.js";
-import {
-  EARLIER,
-  HOUR,
-  MISSING,
-  dueAt,
-  isDormant,
-  isWanted,
-  questionBody,
-  questionsOf,
-  readAnswer,
-  readQuestion,
-  wantedRow,
-} from "./rules.js";
+import { askOnce } from "./missed-changes.js";
+import { PresenceGuard } from "./presence-guard.js";
+import { COLLECT, QuestionWriter, RETRY_AFTER } from "./question-writer.js";
+import { EARLIER, HOUR, MISSING, isPrompt, isWanted, readAnswer, readQuestion, wantedRow } from "./rules.js";
 import { Transfer } from "./transfer.js";
 
 /** @import { Conv, Events, Refusal } from "../../client/rookery.js" */
@@ -40,18 +31,13 @@ import { Transfer } from "./transfer.js";
 /** @import { Outbound } from "../outbound.js" */
 /** @import { OwnDevice } from "../own-device.js" */
 /** @import { Change, Vault } from "../vault.js" */
-/** @import { Wanted } from "./rules.js" */
 /**
  * Question or answer of another device, until it is handled. `key`: signature key of this device. `at`: time of the arrival.
  *
  * @typedef {{ mid: string, kind: string, body: string, conv: Conv, from: string, device: string, key: string, at: number }} Task
  */
 
-/** Time in which unreadable messages are collected for one question. All times are in milliseconds. */
-const COLLECT = 2_000;
-/** Time until another attempt after an error. */
-const RETRY_AFTER = 60_000;
-/** Longest time between two runs. */
+/** Longest time between two runs, in milliseconds. */
 const RUN_EVERY = HOUR;
 
 /**
@@ -75,6 +61,8 @@ export const taskRows = ({ mid, conv, from }, { id, key }, { kind, body }) =>
 const COUNT_EVERY = 1_000;
 
 export class EarlierMessages {
+  /** Time at which the user's present chain began. */
+  keysSince = live(/** @type {number | undefined} */ (undefined));
   #chat;
   #device;
   #vault;
@@ -82,12 +70,12 @@ export class EarlierMessages {
   #outbound;
   #answerReader;
   #answerWriter;
+  #questionWriter;
+  #guard;
   #isRestoring;
   #end;
-  /** Time of the last message of each user, and of each `USER/DEVICE`, in this page. @type {Map<string, number>} */
+  /** Time of the last message of each `USER/DEVICE` in this page. @type {Map<string, number>} */
   #heard = new Map();
-  /** Authors whose next message causes another question. @type {Set<string>} */
-  #awaited = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #dueAt = Infinity;
@@ -107,11 +95,19 @@ export class EarlierMessages {
     this.#answerReader = new AnswerReader(chat, vault, directory.clock, device.user);
     this.history = new GroupHistory(chat, device, vault, directory, outbound, () => this.schedule());
     this.memberships = new Memberships(chat, vault, device.user);
-    this.#answerWriter = new AnswerWriter(chat, device, vault, directory, (conv, content) => this.post(conv, content));
+    const guard = (this.#guard = new PresenceGuard(chat, vault, directory.clock));
+    const send = this.#send.bind(this);
+    this.#answerWriter = new AnswerWriter(chat, device, vault, directory, guard, send);
+    const parts = { chat, me: device.user, vault, directory, answerReader: this.#answerReader, guard };
+    this.#questionWriter = new QuestionWriter(parts, send);
     this.#isRestoring = isRestoring;
     const ask = (/** @type {string} */ body) => this.post(`u:${device.user}`, { kind: MISSING, body });
     this.transfer = new Transfer(chat, device, vault, directory, ask);
-    this.#end = chat.on("changed", (/** @type {ChatChange[]} */ changes) => changes.some(isNewGap) && this.schedule());
+    this.#end = chat.on("changed", (/** @type {ChatChange[]} */ changes) => {
+      const hasGap = changes.some(isNewGap);
+      if (hasGap) this.#questionWriter.ownDeviceArrived();
+      if (hasGap || changes.some(({ key }) => key === "blocked" || key === "settings")) this.schedule();
+    });
     device.state.subscribe(({ state }) => {
       if (state === "active") this.schedule();
     });
@@ -133,19 +129,32 @@ export class EarlierMessages {
       (await readableContent(this.#chat, { conv, mid, from, reply_to: target }));
     // Only its own encryption proves who has sent a deletion, a nickname or a setting.
     if (content && ![DELETE, NICKNAMES, SETTING].includes(content.kind)) return content;
-    if (isWanted(message) && !(await this.#vault.get("wanted", mid))) {
+    if (isWanted(message) && (await this.#vault.get("wanted", mid))?.from !== from) {
       await this.#vault.write([wantedRow(message, Date.now())]);
       this.schedule(COLLECT);
-    }
+    } else if (await askOnce(this.#chat, this.#device, this.#vault, message)) this.schedule(COLLECT);
     throw error;
   }
 
-  /** A message of a device has arrived, so a question can reach its user. @param {string} id `USER/DEVICE`. */
-  heard(id) {
+  /** A message of a device has arrived, so a question can reach its user. @param {string} id `USER/DEVICE`. @param {Content} content */
+  heard(id, content) {
     const [user] = id.split("/");
     const isBack = user === this.#device.user && (this.#heard.get(id) ?? 0) < Date.now() - HOUR;
-    for (const name of [user, id]) this.#heard.set(name, Date.now());
-    if (this.#awaited.delete(user) || isBack) this.schedule(COLLECT);
+    this.#heard.set(id, Date.now());
+    if ((isPrompt(content) && this.#questionWriter.heard(user)) || isBack) this.schedule(COLLECT);
+  }
+
+  /** Own messages to groups have their places in the log. @param {readonly { conv: string, mid: string, at: number }[]} messages */
+  async placed(messages) {
+    await this.memberships.sent(messages);
+    if (await this.#guard.placed(messages)) this.schedule();
+  }
+
+  /** Shows the stored state in this tab. */
+  async show() {
+    await this.transfer.show();
+    const start = await chainStartOf(this.#vault, this.#directory, this.#device.user);
+    if (start?.at !== this.keysSince.peek()) this.keysSince.set(start?.at);
   }
 
   /** The backup has been read, so that questions which have waited for it can get their answers. */
@@ -184,7 +193,7 @@ export class EarlierMessages {
     const steps = [
       () => this.#handleTasks(lost),
       () => this.transfer.request((device) => this.#heard.get(`${this.#device.user}/${device}`) ?? 0),
-      () => this.#requestMissing(),
+      async () => this.#questionWriter.request((await this.transfer.awaited())?.at),
       () => this.history.work(),
     ];
     try {
@@ -210,7 +219,7 @@ export class EarlierMessages {
       /** @type {number | undefined | void} */
       let again;
       try {
-        again = await (task.kind === EARLIER ? this.#accept(task, tasks) : this.#answer(task));
+        again = await (task.kind === EARLIER ? this.#accept(task, tasks) : this.#answer(task, tasks));
       } catch (error) {
         if (this.#device.isOver) throw error;
         const { retry, reasonCode } = /** @type {Refusal} */ (error);
@@ -225,15 +234,22 @@ export class EarlierMessages {
     return next;
   }
 
-  /** @param {Task} question */
-  async #answer(question) {
+  /** @param {Task} question @param {readonly Task[]} tasks */
+  async #answer(question, tasks) {
+    const { mid, from, device, body } = question;
+    // An answer can wait for weeks, while its question is repeated.
+    const isRepetition = (/** @type {Task} */ task) =>
+      task.mid > mid && task.from === from && task.device === device && task.body === body;
+    if (from !== this.#device.user && tasks.some(isRepetition)) return;
     const hasHole = holesOf(this.#chat.data).open.length > 0;
     // The coverage of an answer to the own user needs the gaps.
     if (hasHole && question.from === this.#device.user) return Infinity;
     // The backup can finish during the answer.
     this.#hasDeferred = true;
     const isBehind = hasHole || (await this.transfer.isBehind()) || (await this.#isRestoring());
-    return this.#answerWriter.answer(question, isBehind);
+    const again = await this.#answerWriter.answer(question, isBehind);
+    if (!again && from === this.#device.user && readQuestion(body).all) this.#questionWriter.ownDeviceArrived();
+    return again;
   }
 
   /** @param {Task} answer @param {readonly Task[]} tasks */
@@ -290,96 +306,14 @@ export class EarlierMessages {
     return !!own && this.#device.isIn(own) && own.all.has(key);
   }
 
-  // Asking
-
-  /** Returns the messages to ask for, and notes which of their authors have been heard from. */
-  async #wanted() {
-    /** @type {Wanted[]} */
-    const stored = await this.#vault.all("wanted");
-    const isNews = (/** @type {Wanted} */ row) =>
-      isDormant(row) && !row.isHeard && (this.#heard.get(row.from) ?? 0) > row.at;
-    const rows = stored.map((row) => (isNews(row) ? { ...row, isHeard: true } : row));
-    const changed = rows.filter((row, i) => row !== stored[i]);
-    if (changed.length) await this.#vault.write(changed.map((row) => ({ table: "wanted", key: row.mid, row })));
-    this.#awaited = new Set(rows.filter((row) => isDormant(row) && !row.isHeard).map(({ from }) => from));
-    return rows;
-  }
-
-  /**
-   * Returns a test whether a question in a group would miss a user: that user only writes, or one of both has left.
-   *
-   * @param {Conv[]} convs @param {string[]} senders
-   */
-  async #separation(convs, senders) {
-    const writers = new Set();
-    for (const user of new Set(senders)) if (isWriter(await this.#directory.known(user))) writers.add(user);
-    /** @type {Map<Conv, string[]>} */
-    const groups = new Map();
-    for (const conv of new Set(convs.filter((each) => each[0] === "g"))) {
-      const { members } = await this.#directory.call("GET /v1/groups/{group}", { group: conv.slice(2) }).catch(
-        // The nodes describe a group only to its members.
-        (/** @type {Refusal} */ error) => (error.retry ? Promise.reject(error) : { members: [] }),
-      );
-      groups.set(
-        conv,
-        members.map(({ user }) => user),
-      );
-    }
-    return (/** @type {Conv} */ conv, /** @type {string} */ user) =>
-      writers.has(user) || groups.get(conv)?.includes(user) === false;
-  }
-
-  /** Asks for messages that are missing. Returns the time of the next question. */
-  async #requestMissing() {
-    const { user } = this.#device;
-    const hasOthers = countDevices(await this.#directory.known(user)) > 1;
-    const given = { now: Date.now(), hasOthers, allSince: (await this.transfer.awaited())?.at };
-    /** @type {Wanted[]} */
-    const rows = [];
-    let nextLook = Infinity;
-    for (const row of await this.#wanted()) {
-      // Thousands of messages can stay unreadable for good, so each is read only before its next question.
-      const isResting = isDormant(row) && dueAt(row, given.now) > given.now;
-      const state = isResting ? "missing" : await this.#answerReader.showLate(row);
-      if (state === "done") await this.#vault.write([{ table: "wanted", key: row.mid }]);
-      else if (state === "missing") rows.push(row);
-      // The pauses double.
-      else nextLook = Math.min(nextLook, given.now + Math.max(COLLECT, given.now - row.since));
-    }
-    const due = questionsOf(rows, user, given);
-    const next = Math.min(due.next, nextLook);
-    if (!due.questions.length) return next;
-    const isApart = await this.#separation(
-      due.questions.map(({ conv }) => conv),
-      rows.map(({ from }) => from),
-    );
-    const { questions } = questionsOf(rows, user, { ...given, isApart });
-    const byId = new Map(rows.map((row) => [row.mid, row]));
-    const asked = new Set();
-    for (const { conv, mids } of questions) {
-      // The attempts must last until the user accepts a message request.
-      if (!(await this.#chat.requests.allowsAutomaticMessage(conv))) continue;
-      for (const mid of mids) asked.add(mid);
-      // For example, the keys of a contact are new, and the user has not agreed.
-      const body = questionBody(
-        conv,
-        mids.flatMap((mid) => byId.get(mid) ?? []),
-      );
-      await this.post(conv, { kind: MISSING, body }).catch((error) =>
-        console.warn("rookery: cannot ask for missing messages:", error),
-      );
-    }
-    // A question counts only now, because the page can close before it has left.
-    const changed = rows
-      .filter(({ mid }) => asked.has(mid))
-      .map((row) => ({ ...row, tries: row.tries + 1, at: given.now, isHeard: undefined }));
-    await this.#vault.write(changed.map((row) => ({ table: "wanted", key: row.mid, row })));
-    return Math.min(next, given.now + RETRY_AFTER);
-  }
-
-  /** Encrypts and sends a message. @param {Conv} conv @param {Content} content */
+  /** Encrypts and sends a message, unless it would show a stranger that the user is online. @param {Conv} conv @param {Content} content */
   async post(conv, content) {
     if (!(await this.#chat.requests.allowsAutomaticMessage(conv))) throw new Error(`${conv} is not accepted yet`);
+    await this.#send(conv, content);
+  }
+
+  /** @param {Conv} conv @param {Content} content */
+  async #send(conv, content) {
     const sealed = await this.#outbound.close(conv, content);
     if (sealed.kind !== ".mls") throw new Error(`messages in ${conv} are not encrypted`);
     await withRetry(() =>

@@ -2,7 +2,7 @@
 //
 // An extra has an empty body and an id that no message has. A program that does not know it thus keeps no text of a story.
 
-import { messagesOf } from "../../client/encryption-port.js";
+import { erasuresOf, messagesOf } from "../../client/encryption-port.js";
 import { lineOf, rowOf } from "../backup/lines.js";
 import { readable, rowOf as copyOf, storeCopies } from "../chat-rows.js";
 import { contactRecords } from "../contact-records.js";
@@ -19,7 +19,7 @@ import { EXTRA, readEarlier } from "./rules.js";
 /** @param {ChatPort} chat */
 const logOf = ({ data }) => ({ epoch: data.position?.epoch, era: data.era });
 
-/** @param {Row} row @param {Earlier["extra"]} extra @returns {Earlier} */
+/** @param {Pick<Row, "conv" | "mid">} row @param {Earlier["extra"]} extra @returns {Earlier} */
 const entryOf = ({ mid, conv }, extra) => ({ mid: `${mid} ${conv}`, kind: EXTRA, body: "", extra });
 
 /**
@@ -30,17 +30,18 @@ const entryOf = ({ mid, conv }, extra) => ({ mid: `${mid} ${conv}`, kind: EXTRA,
 export async function* readableWithExtras(chat, now, after = 0) {
   const { era: present = 0 } = chat.data;
   const extraOf = (/** @type {Row} */ row) => {
-    const { conv, mid, from, at, seq, n, era = 0, reply_to, client } = row;
+    const { conv, mid, from, at, seq, n, era = 0, reply_to, client, ttl_s } = row;
     // A device that returns after a long absence can still have the text.
-    if (row.erased) return entryOf(row, { erased: { conv, mid } });
-    if (row.kind === "mls" && !row.ttl_s)
+    if (row.erased) return entryOf(row, { erased: { conv, mid, ttl_s } });
+    if (row.kind === "mls" && !ttl_s)
       return entryOf(row, { unreadable: { conv, mid, from, at, seq, n, reply_to, client, restores: present - era } });
     const group = row.change && lineOf(row, logOf(chat));
     return group && entryOf(row, { group });
   };
-  const isWanted = (/** @type {Row} */ { erased, era = 0, n = 0 }) =>
-    !after || !!erased || (era === present && n > after);
+  // A renewal keeps the numbers, so the messages of earlier eras count, too.
+  const isWanted = (/** @type {Row} */ { erased, n = 0 }) => !after || !!erased || n > after;
   yield* readable(chat, now, extraOf, isWanted);
+  for await (const page of erasuresOf(chat)) yield page.map((erased) => entryOf(erased, { erased }));
   const stories = /** @type {Row[]} */ ((await chat.data.store?.read("stories", { from: "", to: "\uffff" })) ?? []);
   yield stories.filter(({ at, ttl_s = 0 }) => at + ttl_s * 1_000 > now).map((story) => entryOf(story, { story }));
 }

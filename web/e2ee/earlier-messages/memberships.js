@@ -6,7 +6,7 @@
 
 import { UNBROKEN_LOG } from "../../client/encryption-port.js";
 import { random, toHex } from "../encoding.js";
-import { expiredGroupRows, streamsFor } from "../streams.js";
+import { expiredByAddition } from "../joins.js";
 import { VaultBatch } from "../vault-batch.js";
 
 /** @import { Events } from "../../client/rookery.js" */
@@ -82,9 +82,7 @@ export class Memberships {
       /** @type {Change[]} */
       const changes = outdated.map(({ user }) => ({ table: "memberships", key: [conv, user] }));
       changes.push(...users.map((user) => rowOf({ conv, user, isMember, at, log, era: this.#data.era })));
-      // A returning user can be in the present MLS group, and have missed its invitation.
-      for (const stream of isMember ? streamsFor(conv, this.#me) : [])
-        changes.push(...expiredGroupRows(await this.#vault.all("groups", stream)));
+      if (isMember) changes.push(...(await expiredByAddition(this.#vault, this.#me, { conv, users, at })));
       await this.#vault.write(changes);
     });
   }

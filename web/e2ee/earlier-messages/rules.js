@@ -8,14 +8,29 @@ import { utf8 } from "../encoding.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
+/** @import { Row } from "../../client/encryption-port.js" */
 /** @import { Fields, Recorded } from "../content-form.js" */
 /** @import { Origin } from "../opened-message.js" */
 /** @import { ContentRow } from "../content-copies.js" */
 /**
  * Message that this device cannot read. `target` is the message that it is about. `at`: time of the last question.
- * `isHeard`: a message of its author has arrived since then.
+ * `isHeard`: its author has written after the pause of that question. `prompts`: number of questions that this has caused.
+ * `isUnasked`: the last question could not go to the author. `lookedAt`: time of the last search among the stored messages.
+ * `header`: a message that the chat does not store, and for which the device asks only once.
  *
- * @typedef {{ mid: string, conv: Conv, from: string, target?: string, since: number, tries: number, at: number, isHeard?: boolean }} Wanted
+ * @typedef {{ mid: string, conv: Conv, from: string, target?: string, since: number, tries: number, at: number, isHeard?: boolean,
+ *   prompts?: number, isUnasked?: boolean, lookedAt?: number, header?: Row }} Wanted
+ */
+/**
+ * Facts that decide when and where a device asks.
+ *
+ * @typedef {object} Circumstances
+ * @property {number} now
+ * @property {boolean} hasOthers Whether the user has other devices.
+ * @property {number} [allSince] Time of an open question for all messages.
+ * @property {(wanted: Wanted) => boolean} [isFutile] Whether no rule lets the author of a message answer.
+ * @property {(conv: Conv, user: string) => boolean} [isApart] Whether a question in a group would not reach a user.
+ * @property {(user: string) => boolean} [isOpenTo] Whether a user may see that the own user is online.
  */
 /** Place of an asked message, as far as the conversation of the question does not tell it. @typedef {{ conv?: Conv, target?: string }} Place */
 /**
@@ -46,6 +61,10 @@ export const HOUR = 3_600_000;
 const ASK_AGAIN = [60_000, 600_000, HOUR];
 /** Longest pause before a question to an author who has been heard from. */
 const PAUSE_MAX = 24 * HOUR;
+/** Number of questions for one message that the writing of its author causes. */
+const PROMPTS_MAX = 12;
+/** Time for which an expired question is replaced: the longest absence of an author's device. */
+const REPLACED_FOR = 400 * 24 * HOUR;
 /** Time in which a user gets a message at most once, in milliseconds. Less than the shortest pause between questions. */
 export const AGAIN = 30_000;
 /** Time in which a new device can get its messages from another device of the user, before it asks the senders. */
@@ -61,8 +80,8 @@ export const isInternal = (/** @type {string} */ kind) =>
 export const isRepairable = (kind, conv, me) => !isInternal(kind) && conv !== `u:${me}`;
 
 /**
- * Whether a device asks for a message that it cannot read. Silent messages about no other one, and without an end, are
- * those of the encryption itself. An invitation is for other devices.
+ * Whether a device keeps asking for a message that it cannot read. Silent messages about no other one, and without an end, are
+ * mostly those of the encryption itself: see `missed-changes.js`. An invitation is for other devices.
  *
  * @param {{ kind?: string, body?: string, reply_to?: string, ttl_s?: number }} message
  */
@@ -79,14 +98,63 @@ export const wantedRow = ({ mid, conv, from, reply_to: target }, since) => ({
 /** Whether the first questions for a message are over, so that the next one waits for its author. @param {Wanted} wanted */
 export const isDormant = ({ tries }) => tries > ASK_AGAIN.length;
 
-/** Returns the time of the next question. One that nobody has fetched expires, so it is repeated in any case. @param {Wanted} wanted @param {number} now */
+/** Whether the next question is a later one. A device that was offline leaves out the rest of the first ones. @param {Wanted} wanted @param {number} now */
+export const isLate = (wanted, now) => isDormant(wanted) || (wanted.tries > 0 && now - wanted.at > 1.5 * HOUR);
+
+/** @param {Wanted} wanted A dormant one. */
+const pauseOf = ({ tries }) => Math.min(HOUR * 2 ** (tries - ASK_AGAIN.length - 1), PAUSE_MAX);
+
+/**
+ * Returns the time from which a message of the author causes another question. An author who writes before then has just got the
+ * last one.
+ *
+ * @param {Wanted} wanted
+ */
+export const promptsFrom = (wanted) =>
+  isDormant(wanted) && !wanted.isHeard && (wanted.prompts ?? 0) < PROMPTS_MAX ? wanted.at + pauseOf(wanted) : Infinity;
+
+/** Whether a content counts as its author's writing. Questions do not, or two devices would keep each other asking. @param {{ kind: string }} content */
+export const isPrompt = ({ kind }) => kind !== MISSING && kind !== INVITATION.kind;
+
+/** Returns the time of the next question to an author. One that nobody has fetched expires, so it is replaced. @param {Wanted} wanted @param {number} now */
 export function dueAt(wanted, now) {
-  const { tries, at, isHeard } = wanted;
+  const { tries, since, at, isHeard } = wanted;
+  if (tries && wanted.header) return Infinity;
   // The clock of this device was set back.
   if (!tries || at > now + HOUR) return 0;
   if (!isDormant(wanted)) return at + ASK_AGAIN[tries - 1];
-  return at + (isHeard ? Math.min(HOUR * 2 ** (tries - ASK_AGAIN.length - 1), PAUSE_MAX) : KEEP_FOR);
+  if (isHeard) return at + pauseOf(wanted);
+  return at + KEEP_FOR < since + REPLACED_FOR ? at + KEEP_FOR : Infinity;
 }
+
+/** Returns the time of the next question to anybody. @param {Wanted} wanted @param {string} me @param {Circumstances} given */
+export function nextQuestionAt(wanted, me, { now, hasOthers, isFutile }) {
+  const isOwn = wanted.from === me;
+  if (!isOwn && !isFutile?.(wanted)) return wanted.isUnasked ? 0 : dueAt(wanted, now);
+  // A device of the user that has missed these questions reports its return.
+  return hasOthers && (!isDormant(wanted) || (isOwn && wanted.isHeard)) ? dueAt(wanted, now) : Infinity;
+}
+
+/** @param {Wanted} wanted @param {number} now @param {boolean} isUnasked Whether the question has left out the author. @returns {Wanted} */
+export function afterQuestion(wanted, now, isUnasked) {
+  const { isHeard, isUnasked: _, ...row } = wanted;
+  const tries = Math.max(row.tries, isLate(wanted, now) ? ASK_AGAIN.length : 0) + 1;
+  return {
+    ...row,
+    tries,
+    at: now,
+    ...(isHeard && { prompts: (row.prompts ?? 0) + 1 }),
+    ...(isUnasked && { isUnasked }),
+  };
+}
+
+/**
+ * Whether a message is too old for the user's chain, which its record of readers cannot name.
+ *
+ * @param {string} mid @param {number | undefined} start Time at which the chain began, if it is known. @param {number} now
+ */
+export const isOutOfReach = (mid, start, now) =>
+  start !== undefined && mid < timeText(Math.floor(Math.min(start, now - KEEP_FOR)));
 
 /** Returns the body of a question. @param {Conv} to @param {readonly Wanted[]} rows */
 export function questionBody(to, rows) {
@@ -102,33 +170,43 @@ export function questionBody(to, rows) {
 /**
  * Returns the questions that are due, and the time of the next one.
  *
- * @param {readonly Wanted[]} rows @param {string} me
- * @param {{ now: number, hasOthers: boolean, allSince?: number, isApart?: (conv: Conv, user: string) => boolean }} given
- *   `hasOthers`: whether the user has other devices. `allSince`: time of an open question for all messages. `isApart`: whether
- *   a question in a group would not reach a user.
+ * @param {readonly Wanted[]} rows @param {string} me @param {Circumstances} given
  * @returns {{ questions: { conv: Conv, mids: string[] }[], next: number }}
  */
-export function questionsOf(rows, me, { now, hasOthers, allSince = -Infinity, isApart }) {
-  /** @type {Map<Conv, string[][]>} */
+export function questionsOf(rows, me, given) {
+  const { now, allSince = -Infinity } = given;
+  /** @type {Map<Conv, Wanted[]>} */
   const convs = new Map();
   let next = Infinity;
   for (const row of rows) {
-    const { mid, conv, from } = row;
-    const isOwn = from === me;
-    if (isOwn && !hasOthers) continue;
-    const due = Math.max(dueAt(row, now), allSince + ALL_WAIT);
+    const due = Math.max(nextQuestionAt(row, me, given), allSince + ALL_WAIT);
     if (due > now) {
       next = Math.min(next, due);
       continue;
     }
-    const to = isOwn || isApart?.(conv, from) ? /** @type {Conv} */ (`u:${from}`) : conv;
-    const parts = convs.get(to) ?? [[]];
-    convs.set(to, parts);
-    if (parts[parts.length - 1].length === IDS) parts.push([]);
-    parts[parts.length - 1].push(mid);
+    const to = routeOf(row, me, given);
+    if (!convs.get(to)?.push(row)) convs.set(to, [row]);
   }
-  return { questions: [...convs].flatMap(([conv, parts]) => parts.map((mids) => ({ conv, mids }))), next };
+  return { questions: [...convs].flatMap(([conv, asked]) => questionsTo(conv, asked)), next };
 }
+
+/**
+ * Returns the conversation for a question. One first question in a group serves for all authors. A later one spares the other members.
+ *
+ * @param {Wanted} wanted @param {string} me @param {Circumstances} given @returns {Conv}
+ */
+function routeOf(wanted, me, { now, isFutile, isApart, isOpenTo }) {
+  const { conv, from } = wanted;
+  if (from === me || isFutile?.(wanted)) return `u:${me}`;
+  return isApart?.(conv, from) || (isLate(wanted, now) && isOpenTo?.(from)) ? `u:${from}` : conv;
+}
+
+/** Divides messages into the questions to one conversation. @param {Conv} conv @param {readonly Wanted[]} rows */
+export const questionsTo = (conv, rows) =>
+  Array.from({ length: Math.ceil(rows.length / IDS) }, (_, i) => ({
+    conv,
+    mids: rows.slice(i * IDS, (i + 1) * IDS).map(({ mid }) => mid),
+  }));
 
 /**
  * Reads a question. With `after`, one for all messages is only about the later part of the log. The devices in `except` have

@@ -1,6 +1,6 @@
 // Transfer: the question of a new or returning device for the messages of the user's other devices, and its progress.
 
-import { gapsOf, holesOf, live, messagesOf } from "../../client/encryption-port.js";
+import { holesOf, live, messagesOf, presentGapsOf } from "../../client/encryption-port.js";
 import { isSpare, readEntry } from "../device-chain.js";
 import { countDevices } from "../public-account.js";
 import { HOUR } from "./rules.js";
@@ -115,7 +115,7 @@ export class Transfer {
 
   /** Returns the start of the first gap, or infinity. */
   #firstGap() {
-    const gaps = messagesOf(this.#chat).summaries.flatMap((summary) => gapsOf(summary, this.#chat.data.era));
+    const gaps = messagesOf(this.#chat).summaries.flatMap((summary) => presentGapsOf(summary, this.#chat.data));
     return gaps.reduce((first, [after]) => Math.min(first, after), Infinity);
   }
 

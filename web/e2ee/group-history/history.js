@@ -8,6 +8,7 @@ import { Refusal, messagesOf } from "../../client/encryption-port.js";
 import { hasBeenWriter } from "../bot-chains.js";
 import { usersOf } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
+import { hasJoinBurst } from "../joins.js";
 import { KEEP_FOR } from "../streams.js";
 import { Channel } from "./channel.js";
 import { Newcomers } from "./newcomers.js";
@@ -28,6 +29,8 @@ import { Settings } from "./settings.js";
 
 /** Time in which the event for an own addition is expected. All times are in milliseconds. */
 const ADDED_WITHIN = 600_000;
+/** Time for which the repetition of the setting waits for more members during a burst of joins. It needs a key generation. */
+const REPEAT_WAIT = 120_000;
 /** Shortest and longest pause after a failure. */
 const PAUSE_MIN = 2_000;
 const PAUSE_MAX = 600_000;
@@ -144,7 +147,8 @@ export class GroupHistory {
         return old?.joinedAt !== joinedAt && { state, joinedAt };
       });
     }
-    await this.#vault.write([{ table: "history-repeats", key: conv, row: { conv, since: Date.now() } }]);
+    const { first = Date.now() } = (await this.#vault.get("history-repeats", conv)) ?? {};
+    await this.#vault.write([{ table: "history-repeats", key: conv, row: { conv, since: Date.now(), first } }]);
     this.#schedule();
   }
 
@@ -163,8 +167,11 @@ export class GroupHistory {
     let next = await this.#receiveParts();
     for (const newcomer of await this.#newcomers.all())
       next = Math.min(next, await this.#serve(newcomer).catch((error) => this.#retryAt(newcomer.since, error)));
-    for (const { conv, since } of await this.#vault.all("history-repeats"))
-      next = Math.min(next, await this.#repeatSetting(conv, since).catch((error) => this.#retryAt(since, error)));
+    for (const { conv, since, first } of await this.#vault.all("history-repeats"))
+      next = Math.min(
+        next,
+        await this.#repeatSetting(conv, since, first).catch((error) => this.#retryAt(since, error)),
+      );
     return next;
   }
 
@@ -205,8 +212,14 @@ export class GroupHistory {
     return 0;
   }
 
-  /** New members cannot read the message that has made the setting. @param {Conv} conv @param {number} since */
-  async #repeatSetting(conv, since) {
+  /**
+   * New members cannot read the message that has made the setting.
+   *
+   * @param {Conv} conv @param {number} since Time of the last addition. @param {number} [first] Time of the first one that waits.
+   */
+  async #repeatSetting(conv, since, first = since) {
+    const isEarly = Math.abs(Date.now() - first) < REPEAT_WAIT;
+    if (isEarly && (await hasJoinBurst(this.#vault, conv, this.#directory.clock.now()))) return first + REPEAT_WAIT;
     const { on, by, at } = (await this.#settings.get(conv)) ?? {};
     if (on && Date.now() < since + KEEP_FOR && (await this.#channel.roleOf(conv, this.#device.user)) === "admin")
       await this.#channel.post(conv, SETTING, { on, by, at });

@@ -13,8 +13,8 @@ const REPORTED = "reported";
 /** Time of the last line, so that no two have the same place. */
 let lastAt = 0;
 
-/** Adds a line after the last message. @param {ChatPort} chat @param {Conv} conv @param {ReaderChange["change"]} kind @param {string[]} users */
-export async function addLine(chat, conv, kind, users) {
+/** Adds a line after the last message. @param {ChatPort} chat @param {Conv} conv @param {Pick<ReaderChange, "change" | "users" | "whileAway">} finding */
+export async function addLine(chat, conv, finding) {
   const { data, user } = chat;
   const { last, received } = messagesOf(chat).summary(conv);
   const at = (lastAt = Math.max(Date.now() - data.clockAhead, (last?.at ?? 0) + 1, lastAt + 1));
@@ -22,7 +22,7 @@ export async function addLine(chat, conv, kind, users) {
   const from = conv[0] === "g" ? user : conv.slice(2);
   const seq = Math.max(received, last?.from === from ? last.seq : 0);
   const [, time] = [timeOf(last?.mid), timeText(at)].sort();
-  const change = { conv, seq, at, by: user, change: kind, users };
+  const change = { conv, seq, at, by: user, ...finding };
   const place = { conv, mid: `${time}.${toHex(random(4))}`, n: data.position?.n || 1, seq, era: data.era, at, from };
   const row = /** @type {Row} */ (/** @type {unknown} */ ({ ...place, kind: "group", change }));
   await messagesOf(chat).ingest([{ type: "line", row }]);

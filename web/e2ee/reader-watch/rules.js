@@ -17,13 +17,24 @@
  * @property {Conv} conv
  * @property {string[]} [announced] First members of a group, and those whom events have added. Missing until the first are known.
  * @property {string[]} [reported] Users and keys that have a line.
+ * @property {string[]} [joinedAway] Members at the end of the last absence whom no event had added.
  * @property {string[]} [withOtherKeys] Contacts with such a key, until the user dismisses the notice.
+ */
+/**
+ * Evidence of an absence. Its times are those of the device's own clock.
+ *
+ * @typedef {object} Absence
+ * @property {number} contactAt Time at which this device was last connected.
+ * @property {string} [hole] Last part of the log that it had missed then.
+ * @property {number} returnedAt End of the last absence, or 0.
+ * @property {boolean} awaitsHole Whether it has yet to learn if it has missed events in that absence.
+ * @property {Conv[]} unlisted Groups whose members it has not loaded since it has missed events in that absence.
  */
 /** Era of the chat, and the result of `unbrokenLog`. @typedef {{ era: number, log: string }} Log */
 
 /** Time in which the event about a new member arrives. All times are in milliseconds. */
 const EVENT_WAIT = 2_000;
-/** The same until an own invitation has its place in the log. */
+/** The same until an own invitation has its place in the log, and until the members are loaded after an absence. */
 const PLACE_WAIT = 60_000;
 /** The same while the log is not read to its end. A node can withhold that end. */
 const BACKLOG_WAIT = 600_000;
@@ -31,6 +42,10 @@ const BACKLOG_WAIT = 600_000;
 const REMOVAL_LAG = 600_000;
 /** Time for which other devices can use a chain after its end. */
 const CHAIN_LAG = 3_600_000;
+/** Shortest time without a connection that counts as an absence. The members must be loaded within the same time after the return. */
+const ABSENCE_MIN = 7 * 86_400_000;
+/** Precision of `contactAt`, which saves most writes. */
+const CONTACT_PRECISION = 3_600_000;
 
 /** @param {Unchecked} row @returns {Change} */
 export const uncheckedRow = (row) => ({ table: "unchecked", key: row.id, row });
@@ -41,12 +56,29 @@ export const isReaderLine = ({ change }) => /^(reader|keys)$/.test(`${change?.ch
 /**
  * Returns the time of the comparison. A clock that was set back does not delay it.
  *
- * @param {Unchecked} row @param {{ isLive: boolean, since: number }} link `since`: start of the session, or last end of its backlog.
+ * @param {Unchecked} row
+ * @param {{ isLive: boolean, since: number, unlisted: readonly Conv[] }} link `since`: start of the session, or last end of its backlog.
+ * `unlisted`: as in `Absence`.
  * @param {number} now
  */
-export function dueAt({ seen, awaitsPlace }, { isLive, since }, now) {
+export function dueAt({ conv, seen, awaitsPlace }, { isLive, since, unlisted }, now) {
   const start = Math.max(...[seen, since].map((time) => (time > now ? 0 : time)));
-  return start + (isLive ? (awaitsPlace ? PLACE_WAIT : EVENT_WAIT) : BACKLOG_WAIT);
+  return start + (isLive ? (awaitsPlace || unlisted.includes(conv) ? PLACE_WAIT : EVENT_WAIT) : BACKLOG_WAIT);
+}
+
+/**
+ * Follows a moment at which this device is connected. `hasMissed`: it has just learned that it has missed events in an absence.
+ *
+ * @param {Absence | undefined} old @param {{ now: number, hole?: string, hasCaughtUp: boolean }} contact
+ * @returns {{ row: Absence, hasMissed: boolean }}
+ */
+export function afterContact(old, { now, hole, hasCaughtUp }) {
+  const row = { contactAt: now, returnedAt: 0, awaitsHole: false, unlisted: [], ...old };
+  if (now - row.contactAt >= ABSENCE_MIN) Object.assign(row, { returnedAt: now, awaitsHole: true });
+  else if (Math.abs(now - row.returnedAt) >= ABSENCE_MIN) Object.assign(row, { awaitsHole: false, unlisted: [] });
+  if (Math.abs(now - row.contactAt) >= CONTACT_PRECISION) row.contactAt = now;
+  const hasMissed = row.awaitsHole && hole !== row.hole;
+  return { row: { ...row, hole, awaitsHole: row.awaitsHole && !hasMissed && !hasCaughtUp }, hasMissed };
 }
 
 /** Whether a restore can have brought a removed user back. @param {MembershipRow} removal @param {Log} present */

@@ -1,11 +1,12 @@
 // Reader watch: compares the members of each MLS group with the events of its conversation, and with the device chains.
 //
 // Nodes name the members of a group, and the inviting device can have got other keys than this one. `rules.js` decides, and
-// `lines.js` tells the user.
+// `lines.js` tells the user. `absences.js` finds the members whose addition this device has missed.
 
 import { unbrokenLog, usersOf } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
 import { commonStreamOf, userOf } from "../streams.js";
+import { Absences } from "./absences.js";
 import { addLine, keepListed, listReaders, unlistReaders } from "./lines.js";
 import { dueAt, isExplainedBy, isForeign, mayBeBack, uncheckedRow } from "./rules.js";
 
@@ -25,6 +26,7 @@ const RETRY_AFTER = 60_000;
 
 export class ReaderWatch {
   #parts;
+  #absences;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #liveSince = Date.now();
@@ -33,6 +35,13 @@ export class ReaderWatch {
   /** @param {Parts} parts */
   constructor(parts) {
     this.#parts = parts;
+    this.#absences = new Absences(parts, {
+      found: (conv, members) =>
+        this.#change(conv, ({ announced = members }) => ({
+          joinedAway: members.filter((user) => !announced.includes(user)),
+        })),
+      listed: () => this.schedule(),
+    });
   }
 
   /** The chat has received all events. */
@@ -51,6 +60,7 @@ export class ReaderWatch {
   }
 
   stop() {
+    this.#absences.stop();
     clearTimeout(this.#timer);
   }
 
@@ -94,9 +104,10 @@ export class ReaderWatch {
     const stays = (/** @type {string} */ user) => !users.includes(user);
     await unlistReaders(chat, conv, stays);
     if (stays(device.user))
-      return this.#change(conv, ({ announced, reported }) => ({
+      return this.#change(conv, ({ announced, reported, joinedAway }) => ({
         announced: announced?.filter(stays),
         reported: reported?.filter(stays),
+        joinedAway: joinedAway?.filter(stays),
       }));
     // This device gets no events while its user is not a member.
     /** @type {Unchecked[]} */
@@ -139,8 +150,10 @@ export class ReaderWatch {
     };
     /** @type {Unchecked[]} */
     const all = (await vault.all("unchecked").catch(retry)) ?? [];
+    const unlisted = (all.length && (await this.#absences.unlisted().catch(retry))) || [];
     for (const row of all.sort((a, b) => a.seen - b.seen)) {
-      const due = dueAt(row, { isLive: chat.link.value.state === "live", since: this.#liveSince }, Date.now());
+      const link = { isLive: chat.link.value.state === "live", since: this.#liveSince, unlisted };
+      const due = dueAt(row, link, Date.now());
       if (due > Date.now() || lost.aborted) next = Math.min(next, due);
       else await this.#check(row).catch(retry);
     }
@@ -170,7 +183,7 @@ export class ReaderWatch {
     const known = await vault.get("readers", conv);
     // This user has left the group meanwhile.
     if (conv[0] === "g" && !known?.announced) return;
-    const { announced = [conv.slice(2)], reported = [] } = known ?? {};
+    const { announced = [conv.slice(2)], reported = [], joinedAway = [] } = known ?? {};
     // A bot that only writes has the keys of its own stream.
     const named = new Set([...announced, device.user, stream.slice(commonStreamOf(stream).length + 1)]);
     const isExplained = (/** @type {string} */ user, removal = removals.get(user)) =>
@@ -188,7 +201,10 @@ export class ReaderWatch {
       );
     if (!unannounced.length) return;
     if (conv[0] === "g") await keepListed(chat, conv, unannounced);
-    await addLine(chat, conv, "reader", unannounced);
+    const away = unannounced.filter((user) => joinedAway.includes(user));
+    const others = unannounced.filter((user) => !joinedAway.includes(user));
+    if (away.length) await addLine(chat, conv, { change: "reader", users: away, whileAway: true });
+    if (others.length) await addLine(chat, conv, { change: "reader", users: others });
     await this.#change(conv, (old) => ({ reported: [...(old.reported ?? []), ...unannounced] }));
   }
 
@@ -201,7 +217,7 @@ export class ReaderWatch {
     const leaves = (await this.#foreignLeaves(members, group)).filter(({ key }) => !reported.includes(key));
     const owners = [...new Set(leaves.map(userOf))];
     if (!owners.length) return;
-    await addLine(chat, conv, "keys", owners);
+    await addLine(chat, conv, { change: "keys", users: owners });
     await this.#change(conv, (old) => ({
       reported: [...(old.reported ?? []), ...leaves.map(({ key }) => key)],
       withOtherKeys: [...new Set([...(old.withOtherKeys ?? []), ...owners])].filter((user) => user !== device.user),

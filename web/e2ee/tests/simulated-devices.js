@@ -249,10 +249,14 @@ export class Device {
           node.send(user, { to: conv, ...(await this.seal.close(conv, content)) }),
       }),
       call: this.call,
+      privacyState: { load: () => this.loadPrivacy() },
       requests: { allowsAutomaticMessage: async () => !this.isHidden },
     };
     this.seal = openSeal(chat, store, options);
   }
+
+  /** Stands for the requests for the privacy settings. A test can replace it. */
+  async loadPrivacy() {}
 
   /** Encrypts and sends a text. @param {Conv} to @param {string} body */
   async send(to, body) {

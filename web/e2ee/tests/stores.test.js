@@ -78,6 +78,26 @@ test("a missing or unreadable store of the chat costs no keys", { skip }, async 
   await withKeys(t, user, store, keys);
 });
 
+test("a store for keys is refused to the next user, even if it names no owner yet", { skip }, async (t) => {
+  const owners = (keys) => keys.read("self", { from: "owner", to: "owner" });
+  const cy = await withKeys(t);
+  for (const hasOwner of [true, false]) {
+    const { user, store, keys, encryption, stop } = await withKeys(t);
+    await encryption.contact(cy.user);
+    await encryption.verify(cy.user);
+    await stop();
+    if (!hasOwner) await keys.write([{ table: "self", key: "owner" }]);
+    const next = enter(t, unique("bob"), memoryStore(), keys);
+    assert.match((await next.is("failed")).reason, /belongs to another user/);
+    await assert.rejects(next.chat.talk(cy.conv).send("secret"), /belongs to another user/);
+    await next.chat.signOut();
+    const again = await withKeys(t, user, store, keys);
+    assert.equal((await again.encryption.contact(cy.user)).verified, true);
+    await again.encryption.verify(cy.user, false);
+    assert.deepEqual(await owners(keys), [user]);
+  }
+});
+
 test("a group is encrypted also if its id lacks the prefix", { skip }, async (t) => {
   const [ann, bob] = await Promise.all([withKeys(t), withKeys(t)]);
   const { conv } = await ann.chat.createGroup("Choir", [bob.user]);

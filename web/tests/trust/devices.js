@@ -78,8 +78,16 @@ export class WebDevice {
   }
 
   warnings(conv) {
-    const named = (kind) => this.#shown(conv).flatMap(({ change }) => (change?.change === kind ? change.users : []));
-    return { unannounced: named("reader"), withOtherKeys: named("keys") };
+    return { unannounced: this.#named(conv, "reader"), withOtherKeys: this.#named(conv, "keys") };
+  }
+
+  joinedWhileAway(conv) {
+    return this.#named(conv, "reader", true);
+  }
+
+  #named(conv, kind, whileAway) {
+    const changes = this.#shown(conv).flatMap(({ change }) => change ?? []);
+    return changes.flatMap((each) => (each.change === kind && each.whileAway === whileAway ? each.users : []));
   }
 
   async members(conv) {
@@ -111,6 +119,18 @@ export class WebDevice {
     return tasks.flatMap(({ row }) => (row?.kind === ".earlier" ? row.body : []));
   }
 
+  /** Returns all that the device has stored, as a text. */
+  async stored() {
+    const rowsOf = ({ changes, read }) =>
+      [...new Set(changes.map(({ table }) => table))].map((table) => read(table, { from: "", to: "\uffff" }));
+    return JSON.stringify(await Promise.all(this.#stores.flatMap(rowsOf)));
+  }
+
+  /** Whether the device would refuse a late copy of a message. */
+  knowsErasure(conv, mid) {
+    return this.chat.messages.isGone(conv, mid);
+  }
+
   /** Copies the storage of a stopped device. Returns a function that restores the copy. */
   async copy() {
     const copies = await Promise.all(this.#stores.map((store) => store.copy()));
@@ -121,6 +141,12 @@ export class WebDevice {
   async skipQuestions(mid) {
     const row = await new Vault(this.#stores[1]).get("wanted", mid);
     await this.#stores[1].write([{ table: "wanted", key: mid, row: { ...row, tries: 4, at: Date.now() - 2 * HOUR } }]);
+  }
+
+  /** Changes a stopped device as if its last connection had been some time ago. */
+  async backdate(time) {
+    const row = await new Vault(this.#stores[1]).get("self", "absence");
+    await this.#stores[1].write([{ table: "self", key: "absence", row: { ...row, contactAt: Date.now() - time } }]);
   }
 
   async stop() {
@@ -179,11 +205,19 @@ export class RustDevice {
   }
 
   warnings(conv) {
-    const all = this.#lines.flatMap(({ warning }) => (warning?.conv === conv ? warning : []));
+    const all = this.#warningsIn(conv);
     return {
-      unannounced: all.flatMap((each) => each.unannounced),
+      unannounced: all.flatMap((each) => (each.while_away ? [] : each.unannounced)),
       withOtherKeys: all.flatMap((each) => each.with_other_keys),
     };
+  }
+
+  joinedWhileAway(conv) {
+    return this.#warningsIn(conv).flatMap((each) => (each.while_away ? each.unannounced : []));
+  }
+
+  #warningsIn(conv) {
+    return this.#lines.flatMap(({ warning }) => (warning?.conv === conv ? warning : []));
   }
 
   members(conv) {
@@ -208,6 +242,14 @@ export class RustDevice {
     return this.#call({ do: "remove", device });
   }
 
+  stored() {
+    return readFile(this.#keys, "utf8");
+  }
+
+  async knowsErasure(_, mid) {
+    return (await this.stored()).includes(`"erased ${mid}"`);
+  }
+
   async copy() {
     const copy = await readFile(this.#keys);
     return () => writeFile(this.#keys, copy);
@@ -220,6 +262,11 @@ export class RustDevice {
       value,
     ]);
     return appendFile(this.#keys, `${JSON.stringify(changes)}\n`);
+  }
+
+  backdate(time) {
+    const at = { secs: Math.floor((Date.now() - time) / 1_000), nanos: 0 };
+    return appendFile(this.#keys, `${JSON.stringify([[["watch", "absence", "contact_at"], at]])}\n`);
   }
 
   async stop() {

@@ -13,8 +13,8 @@ export class Relay {
   calls = [];
   /** Numbered events that the device does not get. Undefined while it gets all. */
   withheld;
-  /** Log as the relay describes it: its newest dropped entry, and the conversations with dropped messages. */
-  trimmed = { n: 0, conversations: [] };
+  /** Log as the relay describes it: its newest dropped entry, and the conversations with dropped messages and changes. */
+  trimmed = { n: 0, conversations: [], changes: [] };
   #node;
   #server = createServer((request, response) => this.#pass(request, response).catch(() => response.destroy()));
   #sockets = new WebSocketServer({ server: this.#server });
@@ -37,16 +37,22 @@ export class Relay {
 
   /** Claims in the next login that the log has dropped the withheld events. */
   trim() {
-    const visible = this.withheld.filter(({ d }) => d.kind === "mls");
-    const conversations = new Map(visible.map(({ n, d: { conv } }) => [conv, { conv, n }]));
-    this.trimmed = { n: Math.max(...this.withheld.map(({ n }) => n)), conversations: [...conversations.values()] };
+    const newest = (counts) => [
+      ...new Map(this.withheld.filter(counts).map(({ n, d: { conv } }) => [conv, { conv, n }])).values(),
+    ];
+    this.trimmed = {
+      n: Math.max(...this.withheld.map(({ n }) => n)),
+      conversations: newest(({ d }) => d.kind === "mls"),
+      changes: newest(({ ev }) => ev === "group" || ev === "erased"),
+    };
     this.withheld = undefined;
   }
 
   #trimAnswer({ pathname, searchParams }, json) {
-    const { n, conversations } = this.trimmed;
+    const { n, conversations, changes } = this.trimmed;
+    const later = (all) => all.filter((each) => each.n > searchParams.get("after"));
     if (pathname === "/v1/trimmed")
-      Object.assign(json, { n, conversations: conversations.filter((each) => each.n > searchParams.get("after")) });
+      Object.assign(json, { n, conversations: later(conversations), changes: later(changes) });
     if (!pathname.endsWith("/messages") || !json.messages) return;
     json.messages = json.messages.filter((message) => !(message.n <= n));
     json.trimmed = conversations.find(({ conv }) => decodeURIComponent(pathname).includes(`/${conv}/`))?.n;

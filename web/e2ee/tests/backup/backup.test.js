@@ -94,6 +94,7 @@ test("after a logout and the end of the nodes' history, a new device has everyth
     list: device.chat.conversations.value.map(({ title, pinned, last }) => [title, pinned, last?.body]),
     contact: await device.encryption.contact(ann.user),
     theme: device.theme,
+    keysSince: await eventually(() => device.encryption.keysSince.value),
   });
   await ann.stop();
   const expected = await view(bob);
