@@ -35,13 +35,15 @@ await runSeeds("families", { from, seeds, seconds, jobs, options }, async () => 
   /** @type {unknown} */
   let released;
   return async (seed) => {
-    const started = Date.now();
+    const [started, usage] = [Date.now(), process.cpuUsage()];
     const plan = planOf(seed, steps);
     const libraries = { present, released: plan.hasReleased && (released ??= await releasedLibrary()) };
     const { faults, excused, summary, story } = await liveThrough(libraries, plan);
     const kinds = [...new Set(faults.map((/** @type {{ kind: string }} */ { kind }) => kind))];
     const verdict = kinds.length ? `WRONG: ${kinds.join(", ")}` : "right";
-    const line = `seed ${seed}, ${summary}, ${Math.round((Date.now() - started) / 1_000)} s: ${verdict}`;
+    const { user, system } = process.cpuUsage(usage);
+    const times = `${Math.round((Date.now() - started) / 1_000)} s, ${Math.round((user + system) / 1e6)} s of CPU in the devices`;
+    const line = `seed ${seed}, ${plan.outsiders ? "club, " : ""}${summary}, ${times}: ${verdict}`;
     console.log([line, ...(kinds.length || values.stories ? story : [])].join("\n"));
     return { isRight: !kinds.length, excused };
   };

@@ -24,6 +24,8 @@ export const HOUR = 3_600_000;
 export const DAY = 24 * HOUR;
 /** Age at which a message that no device has fetched is surely gone. The node checks its 30 days in steps of six hours. */
 export const EXPIRED_AFTER = 30.6 * DAY;
+/** Age up to which the node surely keeps a message. */
+export const KEPT_FOR = 29.9 * DAY;
 /** Time after which the node has searched for expired data again. */
 const SEARCH_EVERY = 11_000;
 /** Time after which it has looked for backups to renew. */
@@ -46,6 +48,7 @@ export class AgeingNode {
   #tokens = {};
   #folder;
   #leadFile;
+  #variables;
   #cluster;
   #excuses;
 
@@ -61,16 +64,35 @@ export class AgeingNode {
     await promisify(execFile)("cc", ["-O2", "-shared", "-fPIC", "-o", library, SOURCE, "-ldl"]);
     this.#leadFile = openSync(lead, "w");
     this.#setLead(0);
-    const { env } = process;
-    process.env = { ...env, LD_PRELOAD: library, CLOCKS_AHEAD: lead };
+    this.#variables = { LD_PRELOAD: library, CLOCKS_AHEAD: lead };
     const auth = `open_registration = true\n${hasShortTokens ? "" : "token_days = 3650"}`;
-    this.#cluster = await start(1, SETTINGS, { url: "", pages: this.#folder, shards: 1, auth }).finally(() => {
-      process.env = env;
-    });
+    this.#cluster = await this.#withLead(() => start(1, SETTINGS, { url: "", pages: this.#folder, shards: 1, auth }));
     [this.url] = this.#cluster.urls;
     // The keeper sends the canaries.
     for (const user of ["keeper", "canary"])
       this.#tokens[user] = (await this.#send("POST", "/v1/register", { user, password: PASSWORD })).token;
+  }
+
+  /** Runs a task whose new processes have the clocks of the node. */
+  async #withLead(task) {
+    const { env } = process;
+    process.env = { ...env, ...this.#variables };
+    try {
+      return await task();
+    } finally {
+      process.env = env;
+    }
+  }
+
+  renew() {
+    return this.#withLead(() => this.#cluster.command("renew", "--yes"));
+  }
+
+  /** Deletes an account for good, which needs a fresh sign-in. */
+  async deleteAccount(user) {
+    const { token } = await this.#send("POST", "/v1/login", { user, password: PASSWORD });
+    const answer = await this.#send("DELETE", `/v1/account?confirm=${user}`, undefined, token);
+    if (!answer.erased) throw new Error(`the account of ${user} is not deleted: ${JSON.stringify(answer)}`);
   }
 
   /** The node has the file in its memory, so the file must not get shorter. */

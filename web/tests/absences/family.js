@@ -1,4 +1,4 @@
-// Family: its people, their devices and their node. A device runs only during a short visit.
+// Family: its people, their club, their devices and their node. A device runs only during a short visit.
 
 import { Agent } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,17 +10,25 @@ import { countRefusal } from "../walk/refusals.js";
 import { createSubtle } from "../walk/web-crypto.js";
 import { AgeingNode, DAY } from "./ageing-node.js";
 import { Judge } from "./judge.js";
+import { KeyBudget, generationIn } from "./key-budget.js";
 import { Model, emptyMemory } from "./model.js";
+import { Questions } from "./questions.js";
 
-/** Users of the present library. The first one is the admin of the group. */
-export const PEOPLE = ["ann", "bob", "cy"];
+/** Users of the present library. The first one is the admin of both groups. */
+const PEOPLE = ["ann", "bob", "cy"];
+export const [ADMIN] = PEOPLE;
 /** User of a release. */
 export const RELEASED = "old";
+/** Members of the club outside the family who take steps, and those who join it later. All others only write at its meetings. */
+const [ACTIVE_MEMBERS, LATE_MEMBERS] = [2, 2];
 
 /** Jumps in which a device collects its questions, waits for its turn to answer, and writes its backup. In milliseconds. */
 const STAY = [2_100, 3_100, 3_100];
 /** Real pauses between the attempts of a wait, in milliseconds. A busy machine delays the events of the node. */
 const PATIENCE = [50, 200, 1_000, 3_000, 10_000];
+
+const isSettled = (tab) => tab.isLive && tab.keys !== "starting";
+const isSignedOut = (tab) => tab.chat.link.value.state === "signed-out";
 
 /** Device with a past. */
 class Profile extends Device {
@@ -38,6 +46,25 @@ class Profile extends Device {
   /** As in the web chat, a stored session starts without the password. */
   get login() {
     return this.id ? undefined : { ...super.login, register: this.name === `${this.user}1` };
+  }
+
+  get subtle() {
+    const { subtle, questions } = this.world;
+    const encrypt = (algorithm, key, data) => {
+      questions.encrypting(this, data);
+      return subtle.encrypt(algorithm, key, data);
+    };
+    return { ...subtle, encrypt };
+  }
+
+  /** Twenty tabs in one process can outlast the patience of one. The judge checks that the wait ends. */
+  blocked() {
+    this.world.excuses.grant("slow storage");
+  }
+
+  /** Whether the library is that of 0.6.0 or before, which neither ends its questions nor keeps all erasures. */
+  get isReleased() {
+    return this.user === RELEASED;
   }
 
   /** Whether the library is that of 0.5.0 or before, which has no rules for long absences. */
@@ -64,7 +91,12 @@ export class Family {
   model = new Model(this);
   agent = new ChainWatch({ keepAlive: true });
   subtle = createSubtle();
+  questions = new Questions(this.clock);
+  /** The tabs treat the messages of strangers as requests, as the web chat does. */
+  hasRequests = true;
   devices = [];
+  /** Groups by their conversation: `title`, the `users` who belong in it, and its `budget` of key generations. */
+  groups = new Map();
   /** Uncaught errors of the tabs. */
   errors = [];
   /** Steps and warnings, for the reader of a failure. */
@@ -86,20 +118,49 @@ export class Family {
     this.seed = seed;
   }
 
-  /** `libraries.released` adds a fourth person. `libraries.isOutdated` says that it is of 0.5.0 or before. */
-  async start(libraries, { hasShortTokens }) {
-    const { node, model } = this;
+  /**
+   * `libraries.released` adds a fourth person. `libraries.isOutdated` says that it is of 0.5.0 or before.
+   * `outsiders` is the number of the club's members beside the family. Without any, there is no club.
+   */
+  async start(libraries, { hasShortTokens, outsiders = 0 }) {
+    const { node } = this;
     this.#libraries = libraries;
     this.hasOutdated = Boolean(libraries.isOutdated);
-    this.users = [...PEOPLE, ...(libraries.released ? [RELEASED] : [])];
+    this.relatives = [...PEOPLE, ...(libraries.released ? [RELEASED] : [])];
+    const members = Array.from({ length: outsiders }, (_, i) => `member-${String.fromCharCode(97 + i)}`);
+    this.users = [...this.relatives, ...members];
+    this.quiet = new Set(members.slice(ACTIVE_MEMBERS));
     await node.start({ hasShortTokens });
     this.url = node.url;
-    const tabs = await Promise.all(this.users.map((user) => this.arrive(this.addDevice(user))));
-    const [admin] = tabs;
-    const create = async () => (this.group = (await admin.chat.createGroup("Family", this.othersOf("ann"))).conv);
-    await this.must(admin, "create the group", create);
-    for (const user of this.users) model.members.set(user, 0);
+    const [admin] = await this.arriveAll(this.users.map((user) => this.addDevice(user)));
+    this.group = await this.#createGroup(admin, "family", this.relatives, this.relatives);
+    if (outsiders) this.club = await this.#createGroup(admin, "club", this.users, this.users.slice(0, -LATE_MEMBERS));
     await this.leave({ looks: false });
+  }
+
+  async #createGroup(admin, title, users, first) {
+    const { conv } = await this.must(admin, "create a group", () => admin.chat.createGroup(title, first.slice(1)));
+    this.groups.set(conv, { title, users, budget: new KeyBudget(this, conv) });
+    this.regrouped(conv, first, true);
+    return conv;
+  }
+
+  /** Users have joined a group, or have left it. */
+  regrouped(conv, users, areMembers) {
+    this.model.regrouped(conv, users, areMembers);
+    this.groups.get(conv).budget.changed();
+  }
+
+  budgetsOf(user) {
+    return this.model.groupsOf(user).map((conv) => this.groups.get(conv).budget);
+  }
+
+  async deleteAccount(user) {
+    for (const device of this.devicesOf(user)) device.lose();
+    for (const device of this.devices) if (device.user === user) device.isLoggedOut = true;
+    await this.node.deleteAccount(user);
+    for (const conv of this.model.groupsOf(user)) this.regrouped(conv, [user], false);
+    this.users = this.users.filter((each) => each !== user);
   }
 
   addDevice(user) {
@@ -110,15 +171,20 @@ export class Family {
     return this.devices.filter((device) => device.user === user && !device.isLost);
   }
 
+  /** Returns the relatives to whom a user can write. */
   othersOf(user) {
-    return this.users.filter((other) => other !== user);
+    return this.relatives.filter((other) => other !== user && this.users.includes(other));
   }
 
-  /** Returns the conversations in which a user has any message. */
+  nameOf(conv) {
+    return this.groups.has(conv) ? `the ${this.groups.get(conv).title}` : conv;
+  }
+
+  /** Returns the groups of a user, and the other conversations in which the user has any message. */
   convsOf(user) {
     const { model } = this;
     const entries = model.entries.filter((entry) => model.isFor(entry, user));
-    return [...new Set(entries.map((entry) => model.convOf(entry, user)))];
+    return [...new Set([...model.everJoinedBy(user), ...entries.map((entry) => model.convOf(entry, user))])];
   }
 
   get tabs() {
@@ -157,12 +223,37 @@ export class Family {
 
   /** Takes a request of a device that the node has accepted. */
   accepted(device, route, body) {
+    if (route === "POST messages") this.#posted(device, JSON.parse(body));
+    if (route === "POST devices") for (const budget of this.budgetsOf(device.user)) budget.changed();
     if (route !== "PUT devices/*/keys") return;
     const { single = [], last, long } = JSON.parse(body);
     device.publishedKeys = [...single, last, long].filter(Boolean).map(signatureKeyOf);
   }
 
-  /** Lets a long time pass while all pages are closed. */
+  #posted(device, { to, cid, body }) {
+    const number = generationIn(body);
+    if (!number) return this.#checkQuestion(this.questions.posted(device, to));
+    if (!this.groups.has(to)) return;
+    this.log(`${device.name} begins generation ${number} of ${this.nameOf(to)}`);
+    if (this.groups.get(to).budget.begun(device, cid, number)) return;
+    if (device.isReleased) return void this.excuses.grant("generation of a release");
+    const text = `no event justifies generation ${number} of ${this.nameOf(to)}, which ${device.name} has begun`;
+    this.report([{ kind: "too many generations", subject: to, text }]);
+  }
+
+  #checkQuestion(question) {
+    if (!question) return;
+    const { device, to, mids } = question;
+    const entries = this.model.entries.filter(({ mid }) => mids.includes(mid));
+    const asked = mids.length ? entries.map(({ word }) => word).join(" ") || "a setting" : "all messages";
+    this.log(`${device.name} asks ${this.nameOf(to)} for ${asked}`);
+    const late = to !== `u:${device.user}` && entries.find((entry) => this.model.isPastAsking(entry, device.user));
+    if (!late || (device.isReleased && this.excuses.grant("question of a release"))) return;
+    const text = `${device.name} asks for ${late.word}, which nobody may send any more`;
+    this.report([{ kind: "pointless question", subject: device.name, text }]);
+  }
+
+  /** Lets a long time pass. */
   async wait(ms) {
     this.agent.destroy();
     await this.node.age(ms, this.users.filter((user) => this.model.hasSpare(user)).length);
@@ -196,28 +287,69 @@ export class Family {
     return tab;
   }
 
-  async #open(device) {
+  /** Opens the chat on devices of different users, all at once. */
+  async arriveAll(devices) {
+    const tabs = devices.map((device) => device.tabs[0] ?? this.#startTab(device));
+    await this.until(() => tabs.every((tab) => isSettled(tab) || isSignedOut(tab)));
+    await this.#letCompare();
+    for (const tab of tabs) {
+      await this.#connect(tab);
+      await this.arrive(tab.device);
+    }
+    return tabs;
+  }
+
+  #startTab(device) {
     const tab = new Tab(device);
     device.tabs.push(tab);
-    const isSettled = () => tab.isLive && tab.keys !== "starting";
-    const isSignedOut = () => tab.chat.link.value.state === "signed-out";
-    await this.until(() => isSettled() || isSignedOut());
-    if (isSignedOut())
-      await this.must(tab, "sign in", () => tab.chat.signIn({ user: device.user, password: PASSWORD }));
-    if (!(await this.until(isSettled))) throw new Error(`${device.name} stays ${tab.chat.link.value.state}`);
-    device.id = tab.chat.me.value.device;
-    // The stored state of the keys counts until the device has compared it with the chain.
+    return tab;
+  }
+
+  async #open(device) {
+    const tab = this.#startTab(device);
+    await this.until(() => isSettled(tab) || isSignedOut(tab));
+    if (!isSignedOut(tab)) await this.#letCompare();
+    await this.#connect(tab);
+    return tab;
+  }
+
+  /** The stored state of the keys counts until a device has compared it with the chain. */
+  async #letCompare() {
     await this.clock.calm();
     await this.clock.pass(150);
+  }
+
+  /** Signs in if the session has ended, and waits until the tab knows whether it is in the chain. */
+  async #connect(tab) {
+    const { device } = tab;
+    if (isSignedOut(tab)) {
+      await this.must(tab, "sign in", () => tab.chat.signIn({ user: device.user, password: PASSWORD }));
+      await this.until(() => isSettled(tab));
+      await this.#letCompare();
+    }
+    if (!(await this.until(() => isSettled(tab)))) throw new Error(`${device.name} stays ${tab.chat.link.value.state}`);
+    device.id = tab.chat.me.value.device;
     const isInChain = () => this.learnChain(tab).then(() => this.model.keyOf(device));
     await this.until(async () => tab.keys === "waiting" || (await isInChain()));
-    return tab;
+  }
+
+  /** Opens the chat on a device without a connection, and lets the judge look at its first screens. */
+  async lookOffline(device) {
+    device.isOffline = true;
+    const tab = this.#startTab(device);
+    await this.until(() => tab.chat.me.value || isSignedOut(tab));
+    for (const conv of this.convsOf(device.user)) tab.screen(conv);
+    await this.clock.calm();
+    this.report(new Judge(this, [tab]).checkOffline().faults);
+    device.close();
+    device.isOffline = false;
   }
 
   /** The user takes another device, or else the recovery code, or else starts over. */
   async #getApproved(tab) {
     const { device, seal } = tab;
     const { user } = device;
+    for (const budget of this.budgetsOf(user)) budget.recovered(user);
     if (!seal.device.value.digits) {
       await this.must(tab, "agree with the new chain", () => seal.verify(user, false));
       await this.until(() => tab.isActive || seal.device.value.digits);
@@ -251,18 +383,28 @@ export class Family {
     if (old && old !== this.model.chainOf(user).id) this.log(`${user} has a new chain`);
   }
 
-  /** Agrees with new keys of the others, as the chat asks its user to. */
-  async agree(tab) {
-    const states = this.convsOf(tab.device.user).map((conv) => tab.seal.state(conv));
-    const ends = states.map((state) => state.subscribe(() => {}));
+  /** Accepts message requests and new keys of the others, as the chat asks its user to. */
+  async agree(tabs) {
+    const states = tabs.map((tab) => this.convsOf(tab.device.user).map((conv) => tab.seal.state(conv)));
+    const ends = states.flat().map((state) => state.subscribe(() => {}));
     await this.clock.calm();
-    await this.until(() => states.every(({ value }) => value.state !== "checking"));
-    const users = new Set(states.flatMap(({ value }) => value.newKeys));
+    await this.until(() => states.flat().every(({ value }) => value.state !== "checking"));
+    const decisions = tabs.flatMap((tab, i) => {
+      const users = [...new Set(states[i].flatMap(({ value }) => value.newKeys))];
+      if (users.length) this.tell(tab.device, `agrees with the new keys of ${users.join(", ")}`);
+      const isOpen = ({ conv, request }) => request && this.users.includes(conv.slice(2));
+      const requests = tab.chat.conversations.value.filter(isOpen);
+      return [
+        ...users.map((user) => () => tab.seal.verify(user, false)),
+        ...requests.map(
+          ({ conv }) =>
+            () =>
+              tab.chat.talk(conv).accept(),
+        ),
+      ];
+    });
     for (const end of ends) end();
-    for (const user of users) {
-      this.tell(tab.device, `agrees with the new keys of ${user}`);
-      await this.must(tab, "agree", () => tab.seal.verify(user, false));
-    }
+    if (decisions.length) await this.must(tabs[0], "agree", () => Promise.all(decisions.map((decide) => decide())));
   }
 
   /** Enters the recovery code if the chat asks for it. */
@@ -330,9 +472,9 @@ export class Family {
     await this.stay();
     for (const tab of this.tabs) await this.learnChain(tab);
     let judge;
-    const look = () => (judge = this.noteLook(new Judge(this, judged).checkVisit()));
-    await this.until(() => this.isClear(look()), PATIENCE.slice(0, 3));
-    this.conclude(await judge.checkDisks());
+    const look = async () => (judge = this.noteLook(await new Judge(this, judged).checkVisit().checkDisks()));
+    await this.until(async () => this.isClear(await look()), PATIENCE.slice(0, 3));
+    this.conclude(judge);
     judge.remember();
     await this.close();
   }
@@ -348,6 +490,7 @@ export class Family {
     }
     this.report(Judge.faultsBesideScreens(this));
     await this.clock.calm();
+    for (const { budget } of this.groups.values()) budget.endVisit();
     for (const device of this.devices) {
       device.close();
       device.events = [];

@@ -8,8 +8,10 @@ const UNLISTED_VISITS = 3;
 
 /** Kinds of faults that are wrong at any moment. The others can be the lag of a device that still catches up. */
 const SAFETY_FAULTS = [
+  "disappeared text shown",
   "erased text shown",
   "false check mark",
+  "false warning",
   "foreign row",
   "foreign text",
   "resent too late",
@@ -25,7 +27,9 @@ const wordsOf = (row) =>
 /** Conversation as a device shows it, from its start. */
 class Screen {
   constructor(tab, conv) {
-    this.rows = tab.chat.talk(conv).messages.value.filter((row) => isGap(row) || !row.change);
+    const all = tab.chat.talk(conv).messages.value;
+    this.rows = all.filter((row) => isGap(row) || !row.change);
+    this.warnings = all.map(({ change }) => change).filter((change) => /^(reader|keys)$/.test(change?.change));
     this.isListed = tab.chat.conversations.value.some((each) => each.conv === conv);
   }
 
@@ -39,12 +43,11 @@ class Screen {
     return entry.target ? words.includes(entry.word) : words.length > 0;
   }
 
-  /** Returns the gap lines between the shown neighbours of a missing text. */
-  gapsAt(text, texts) {
+  /** Returns the gap lines between the shown neighbours of a missing text or change, by its time. */
+  gapsAt(time, texts) {
     const placeOf = (each) => this.rows.indexOf(this.rowOf(each));
-    const index = texts.indexOf(text);
-    const before = Math.max(-1, ...texts.slice(0, index).map(placeOf));
-    const later = texts.slice(index + 1).map(placeOf);
+    const before = Math.max(-1, ...texts.filter(({ at }) => at < time).map(placeOf));
+    const later = texts.filter(({ at }) => at > time).map(placeOf);
     const after = Math.min(this.rows.length, ...later.filter((place) => place >= 0));
     return this.rows.slice(before + 1, after).filter(isGap);
   }
@@ -61,7 +64,7 @@ export class Judge {
   excuses = new Excuses();
   /** Number of texts that were readable, placeholders, or in a gap. */
   counts = { readable: 0, placeholders: 0, missing: 0 };
-  /** Author and user of each placeholder that is not repaired yet, with a space between them. */
+  /** Author, user and conversation of each placeholder that is not repaired yet, with spaces between them. */
   awaited = new Set();
   #family;
   #model;
@@ -82,9 +85,24 @@ export class Judge {
   checkVisit() {
     for (const view of this.#views()) {
       this.#checkRows(view);
-      for (const text of view.texts) this.#checkText(view, text);
+      this.#checkWarnings(view);
+      this.#checkGapLines(view, [view.device]);
+      for (const text of view.texts) {
+        this.#checkEnd(view, text);
+        this.#checkText(view, text);
+      }
     }
-    for (const device of this.#screens.keys()) this.#checkPackages(device);
+    for (const device of this.#screens.keys()) {
+      this.#checkPackages(device);
+      if (device.tabs[0].chat.storage.value === "blocked")
+        this.faults.push({ kind: "blocked storage", subject: device.name, text: `${device.name} waits for it` });
+    }
+    return this;
+  }
+
+  /** Checks all that holds without a connection. The tabs need not have scrolled. */
+  checkOffline() {
+    for (const view of this.#views()) for (const text of view.texts) this.#checkTimer(view, text);
     return this;
   }
 
@@ -92,32 +110,56 @@ export class Judge {
   checkRepair() {
     for (const view of this.#views()) {
       if (view.device.isOutdated && this.excuses.grant("outdated client")) continue;
-      const texts = view.texts.filter(({ erasedAt }) => !erasedAt);
-      for (const text of texts) this.#checkSources(view, text);
-      const missing = view.texts.filter((text) => !view.screen.rowOf(text));
-      const needed = missing.flatMap((text) => view.screen.gapsAt(text, view.texts));
-      // A device that has come after the first message cannot know that it was the first.
-      const isStartKnown = this.#family.devicesOf(view.device.user).some(({ addedAt }) => addedAt < view.texts[0]?.at);
-      const isExcused = (i) => !i && !isStartKnown && this.excuses.grant("gap line before the first message");
-      if (view.screen.rows.some((row, i) => isGap(row) && !needed.includes(row) && !isExcused(i)))
-        view.fault("empty gap", "a gap line", "stands where nothing is missing");
+      for (const text of view.texts)
+        if (this.#model.mayHaveEnded(text)) this.#checkSharedErasure(view, text);
+        else this.#checkSources(view, text);
+      this.#checkGapLines(view, this.#family.devicesOf(view.device.user));
+    }
+    return this;
+  }
+
+  /** Checks that no device keeps a question that only the devices of another user can answer. */
+  checkTasks() {
+    for (const device of this.#screens.keys()) {
+      const isForeign = ({ kind, from, body }) => {
+        const { mids = [] } = kind === ".missing" && from !== device.user ? JSON.parse(body) : {};
+        return this.#model.entries.some((entry) => mids.includes(entry.mid) && entry.from !== device.user);
+      };
+      if (!device.disk.valuesOf("tasks").some(isForeign) || this.#isRelease(device, "task")) continue;
+      const text = `${device.name} keeps a question for the message of another user`;
+      this.faults.push({ kind: "foreign task", subject: device.name, text });
     }
     return this;
   }
 
   /** Searches the storage of the devices for words that they must not have. */
   async checkDisks() {
-    const model = this.#model;
     for (const device of this.#screens.keys()) {
       for (const { place, text } of await device.disk.contents()) {
         for (const word of new Set(text.match(WORDS))) {
-          if (model.isFor(model.entryOf(word), device.user)) continue;
+          const kind = this.#faultOfStoring(this.#model.entryOf(word), device);
           const subject = `${device.name} ${word}`;
-          this.faults.push({ kind: "foreign text", subject, text: `${device.name} has ${word} in ${place}` });
+          if (kind) this.faults.push({ kind, subject, text: `${device.name} has ${word} in ${place}` });
         }
       }
     }
     return this;
+  }
+
+  #faultOfStoring(entry, device) {
+    const model = this.#model;
+    if (!model.isFor(entry, device.user)) return "foreign text";
+    const text = entry.kind === "edit" ? entry.target : entry;
+    if (text.kind !== "text") return;
+    const row = this.#screens.get(device).get(model.convOf(text, device.user))?.rowOf(text);
+    const isErased = text.erasedAt && (device.memory.erasures.has(text.mid) || row?.erased);
+    const kind = isErased ? "erased text stored" : model.hasDisappeared(text) && "disappeared text stored";
+    return kind && !this.#isRelease(device, "stored text") && kind;
+  }
+
+  /** Excuses the last release from a rule that it lacks. */
+  #isRelease({ isReleased }, subject) {
+    return isReleased && this.excuses.grant(`${subject} of a release`);
   }
 
   /** Records the words on the screens, which these devices must keep. */
@@ -142,7 +184,7 @@ export class Judge {
     for (const [device, screens] of this.#screens) {
       for (const [conv, screen] of screens) {
         const fault = (kind, what, text) => {
-          const subject = `${device.name} in ${conv}: ${what}`;
+          const subject = `${device.name} in ${this.#family.nameOf(conv)}: ${what}`;
           const isSafety = SAFETY_FAULTS.includes(kind);
           this.faults.push({ kind, subject, text: `${subject} ${text}. The screen has ${screen}`, isSafety });
         };
@@ -177,8 +219,63 @@ export class Judge {
     const known = places.filter((place) => place >= 0);
     if (known.some((place, i) => i && place <= known[i - 1])) fault("wrong order", "a text", "is out of place");
     // A chat that has only a gap from before the device stays out of the list.
-    const hasNews = rows.length || texts.some(({ at, erasedAt }) => at > device.addedAt && !erasedAt);
+    const hasNews = rows.length || texts.some((text) => text.at > device.addedAt && !model.mayHaveEnded(text));
     if (hasNews && !screen.isListed) fault("unlisted chat", "the chat", "is not in the list");
+  }
+
+  /** The node is honest, so each reader has been added, and each key is in its chain. */
+  #checkWarnings({ device, conv, screen, fault }) {
+    const model = this.#model;
+    for (const { change, users, whileAway } of screen.warnings) {
+      const wasAway = model.changesFor(device.user, conv).some((at) => model.hasMissed(device, at));
+      if (change === "reader" && wasAway && (whileAway || this.#isRelease(device, "warning"))) continue;
+      fault("false warning", `a line "${change}"`, `names ${users}${whileAway ? " with whileAway" : ""}`);
+    }
+  }
+
+  /** Each gap line needs a missing text, or a change that all of these devices have missed. */
+  #checkGapLines({ device, conv, screen, texts, fault }, devices) {
+    const model = this.#model;
+    const isHidden = (text) => model.mayHaveEnded(text) && device.memory.delivered.has(text.mid);
+    const missing = texts.filter((text) => !screen.rowOf(text) && !isHidden(text)).map(({ at }) => at);
+    const missed = model
+      .changesFor(device.user, conv)
+      .filter((at) => devices.every((each) => model.hasMissed(each, at)));
+    const needed = [...missing, ...missed].flatMap((at) => screen.gapsAt(at, texts));
+    // A device that has come after the first message cannot know that it was the first.
+    const isStartKnown = devices.some(({ addedAt }) => addedAt < texts[0]?.at);
+    const isExcused = (i) => !i && !isStartKnown && this.excuses.grant("gap line before the first message");
+    if (screen.rows.some((row, i) => isGap(row) && !needed.includes(row) && !isExcused(i)))
+      fault("empty gap", "a gap line", "stands where nothing is missing");
+  }
+
+  #checkTimer({ screen, fault }, text) {
+    if (screen.shows(text) && this.#model.hasDisappeared(text))
+      fault("disappeared text shown", text.word, "is readable after its timer");
+  }
+
+  /** An erased text stays readable only on a device that has missed the erasure, and shows a gap for it. */
+  #checkEnd(view, text) {
+    const { device, screen, texts, fault } = view;
+    this.#checkTimer(view, text);
+    if (!text.erasedAt || !screen.shows(text)) return;
+    if (this.#model.knowsErasure(text, device)) fault("erased text shown", text.word, "is readable");
+    else if (screen.gapsAt(text.erasedAt, texts).length) this.excuses.grant("expired erasure behind a gap line");
+    else if (!this.#isMuted(view, text) && !this.#isRelease(device, "missed erasure"))
+      fault("silent erasure", text.word, "is readable without a line");
+  }
+
+  #checkSharedErasure({ device, screen, fault }, text) {
+    if (!text.erasedAt || !screen.shows(text)) return;
+    const knowing = this.#family.devicesOf(device.user).find(({ memory }) => memory.erasures.has(text.mid));
+    if (knowing) fault("erasure not shared", text.word, `is readable, although ${knowing.name} has its erasure`);
+  }
+
+  /** Returns the edits and reactions of a text that a user sees. A group hides the reactions of a blocked member. */
+  #shownNotes(text, user) {
+    const model = this.#model;
+    const isHidden = ({ kind, conv, from }) => kind === "reaction" && conv[0] === "g" && model.blocks(user, from);
+    return model.notesAbout(text).filter((note) => !isHidden(note));
   }
 
   #checkText(view, text) {
@@ -187,21 +284,20 @@ export class Judge {
     const model = this.#model;
     const row = screen.rowOf(text);
     const isReadable = screen.shows(text);
-    if (isReadable && (model.isErasedFor(text, user) || memory.erasures.has(text.mid)))
-      fault("erased text shown", text.word, "is readable");
     if (isReadable && model.isOutOfReach(text, user))
       fault("resent too late", text.word, "has reached a new chain after its 30 days");
-    if (text.erasedAt) return;
+    if (model.mayHaveEnded(text)) return;
     if (row?.erased) fault("shown as erased", text.word, "was never erased");
     this.counts[isReadable ? "readable" : row ? "placeholders" : "missing"]++;
-    for (const { word } of [text, ...model.notesAbout(text)].filter((entry) => !screen.shows(entry)))
+    for (const { word } of [text, ...this.#shownNotes(text, user)].filter((entry) => !screen.shows(entry)))
       if (memory.words.has(word)) fault("lost", word, "was readable here before");
     // Version 0.5.0 promises neither gap lines nor keys after an absence, and can count expired messages.
     if (isOutdated) return void this.excuses.grant("outdated client");
     const users = model.overstatedBy(row?.state, text);
     if (users.length) fault("false check mark", text.word, `shows as ${row.state}, which is not true of ${users}`);
     if (!row && memory.delivered.has(text.mid)) fault("lost", text.word, "was delivered, but has no row");
-    else if (!row && !screen.gapsAt(text, texts).length) fault("silent hole", text.word, "is missing without a line");
+    else if (!row && !screen.gapsAt(text.at, texts).length && !this.#isMuted(view, text))
+      fault("silent hole", text.word, "is missing without a line");
     for (const entry of this.#unreadable(view, text).filter((each) => model.isInvited(each, device)))
       if (model.mayLackKeys(entry, device)) this.excuses.grant("keys of a restored profile");
       else fault("invited but unreadable", entry.word, "needs its sender, although the device has kept its keys");
@@ -211,7 +307,23 @@ export class Judge {
   #unreadable({ device, screen }, text) {
     if (!screen.rowOf(text)) return [];
     if (!screen.shows(text)) return [text];
-    return this.#model.notesAbout(text).filter((note) => device.memory.delivered.has(note.mid) && !screen.shows(note));
+    const notes = this.#shownNotes(text, device.user);
+    return notes.filter((note) => device.memory.delivered.has(note.mid) && !screen.shows(note));
+  }
+
+  #isMuted({ device }, text) {
+    return this.#model.isMuted(text, device.user) && this.excuses.grant("expired text of a blocked member");
+  }
+
+  #checkEdit({ device, screen, fault }, text) {
+    const { user } = device;
+    const model = this.#model;
+    const edit = model.notesAbout(text).find((note) => note.kind === "edit" && model.isFor(note, user));
+    if (!edit || !screen.shows(text) || screen.shows(edit) || device.memory.delivered.has(edit.mid)) return;
+    if (!model.mustRepeat(edit, user)) return void this.excuses.grant("expired edit without a source");
+    if ([device, edit.device].some((each) => this.#isRelease(each, "expired edit"))) return;
+    fault("edit not repeated", edit.word, `is missing, although ${edit.device.name} has it`);
+    this.awaited.add(`${edit.from} ${user} ${edit.conv}`);
   }
 
   #checkSources(view, text) {
@@ -223,15 +335,18 @@ export class Judge {
         .devicesOf(owner)
         .filter((each) => this.#screens.get(each).get(model.convOf(entry, owner))?.shows(entry));
     const ownSourceOf = (entry) => holdersOf(entry, user)[0]?.name ?? (model.isInBackup(entry, user) && "the backup");
-    if (!screen.rowOf(text) && ownSourceOf(text))
+    if (!screen.rowOf(text) && ownSourceOf(text) && !this.#isMuted(view, text))
       fault("gap not filled", text.word, `is missing, although ${ownSourceOf(text)} has it`);
     else if (!screen.rowOf(text)) this.excuses.grant("gap without a source");
+    this.#checkEdit(view, text);
     for (const entry of this.#unreadable(view, text)) {
       const source =
         ownSourceOf(entry) || holdersOf(entry, entry.from).find((each) => model.mustAnswer(entry, each, user))?.name;
+      const isBlocked = model.blocks(user, entry.from) || model.blocks(entry.from, user);
+      if (source && isBlocked && !ownSourceOf(entry) && this.excuses.grant("placeholder behind a block")) continue;
       if (source) fault("not repaired", entry.word, `is unreadable, although ${source} has it`);
       else this.excuses.grant("placeholder without a source");
-      if (source && entry.from !== user) this.awaited.add(`${entry.from} ${user}`);
+      if (source && entry.from !== user) this.awaited.add(`${entry.from} ${user} ${entry.conv}`);
     }
   }
 }

@@ -1,22 +1,27 @@
-// Model of a family: all that was written, who may read it, and what each device has got.
+// Model of a family and its club: all that was written, who may read it, and what each device has got.
 //
 // Each text, edit and reaction has a *word* that occurs nowhere else. The model predicts no retention: it records what the node
 // delivers. These are its rules:
 //
-// 1. The *addressees* of a message are its author and the other user, or the members of the group when the node confirms it.
+// 1. The *addressees* of a message are its author and the other user, or the members of its group when the node confirms it.
 //    Each device of an addressee is entitled to the message. No other device may store its word.
 // 2. A device is *invited* if its key has been in its user's chain since before the message. It then opens all that the node
 //    delivers. A restored profile lacks keys, so the rule does not apply to it until all keys have been renewed.
 // 3. The devices of a user, and the backup of their chain, give each other all that they can read.
 // 4. Each device of the author answers for a placeholder, if the asker still has the chain of that time. Another chain gets
-//    messages for 30 days, and version 0.5.0 answers for as long. Authors fill no gaps.
+//    messages for 30 days, and version 0.5.0 answers for as long. Authors fill no gaps. A block between
+//    the two suspends the rule.
 // 5. An erased message reaches no user who did not have it before.
 // 6. A check mark counts each addressee who is still in the conversation. A new device acknowledges the whole log without fetching
-//    it, so its first visit counts as the delivery of all that has not expired.
+//    it, so its first visit counts as the delivery of all that has not expired. A user who blocks the author does not count.
+// 7. A text *ends* with its timer, and on each device that gets its erasure. Its edits end with it.
+// 8. An erasure and a change of a group are *changes*. A device *misses* one if it makes no visit before the change expires.
+// 9. A group message of a blocked member is *muted*: neither its expiry nor that of its erasure leaves a gap.
+// 10. The author repeats an edit that has expired for a user, if that user still has the chain of that time.
 
 import { isSpare, readEntry } from "../../e2ee/device-chain.js";
 import { wordIn } from "../walk/model.js";
-import { DAY, EXPIRED_AFTER, HOUR } from "./ageing-node.js";
+import { DAY, EXPIRED_AFTER, HOUR, KEPT_FOR } from "./ageing-node.js";
 
 /** Time for which an author sends a message again to any chain. */
 const RESENT_FOR = 30 * DAY;
@@ -24,6 +29,10 @@ const RESENT_FOR = 30 * DAY;
 const RENEWED_WITHIN = 8 * DAY + HOUR;
 /** Time after its last visit for which a device can be invited: 400 days from the weekly renewal of its key packages. */
 const REACHABLE_FOR = 392 * DAY;
+/** Time after it has seen a renewal in which a device removes no other one, which may be newer than a snapshot. */
+const AWAITED_FOR = 30 * DAY;
+/** Time by which the node's clock can lag behind that of the devices. */
+const CLOCK_LAG = 600_000;
 
 /** Past of the data in a browser profile. A copy of the profile has a copy of it. */
 export const emptyMemory = () => ({
@@ -32,6 +41,8 @@ export const emptyMemory = () => ({
   /** Ids of the messages that the log has delivered, and of those whose erasure it has. */
   delivered: new Set(),
   erasures: new Set(),
+  /** Times of the visits with a connection. */
+  visits: [],
   /** Words that were on the screen. */
   words: new Set(),
   /** Number of visits in a row at which the node has not listed a device of the chain, by the id of that device. */
@@ -41,11 +52,17 @@ export const emptyMemory = () => ({
 export class Model {
   /** Confirmed texts, edits and reactions, in the order of writing. */
   entries = [];
-  /** Time from which each member has been in the group. */
-  members = new Map();
   /** Entries that have left a device as clear text. */
   inClearText = [];
+  /** Time of the last `rookery renew`. */
+  renewedAt = -Infinity;
   #family;
+  /** Members of each group, with the time from which they have been in it. */
+  #groups = new Map();
+  /** Changes of groups: `conv`, `at`, and the `users` who get the event. */
+  #regroupings = [];
+  /** All blocks: `user`, the `blocked` one, `since` and `until`. */
+  #blocks = [];
   #byWord = new Map();
   #byBody = new Map();
   /** Present chain of each user: `id`, `keys` by device id, `since`, and `backup` with the words that it surely has. */
@@ -78,15 +95,32 @@ export class Model {
     if (entry && body.includes(entry.word)) this.inClearText.push(entry);
   }
 
-  accepted(body, mid) {
+  accepted(body, mid, ttl) {
     const entry = this.#byBody.get(body);
     if (!entry || entry.mid) return;
-    const users = entry.conv[0] === "g" ? [...this.members.keys()] : [entry.from, entry.conv.slice(2)];
+    const users = entry.conv[0] === "g" ? [...this.membersOf(entry.conv).keys()] : [entry.from, entry.conv.slice(2)];
     const chains = new Map(users.map((user) => [user, this.chainOf(user)?.id]));
     const devices = users.flatMap((user) => this.#family.devicesOf(user)).filter((each) => this.isReachable(each));
     const invited = new Map(devices.map((device) => [device, this.keyOf(device)]));
     const reached = new Set(users.filter((user) => this.canReach(user)));
-    this.entries.push(Object.assign(entry, { mid, at: this.#now, chains, invited, reached }));
+    const endsAt = ttl ? this.#now + ttl * 1_000 : Infinity;
+    this.entries.push(Object.assign(entry, { mid, at: this.#now, endsAt, chains, invited, reached }));
+  }
+
+  /** Users have joined a group, or have left it. */
+  regrouped(conv, users, areMembers) {
+    const members = this.#groups.get(conv) ?? new Map();
+    this.#groups.set(conv, members);
+    this.#regroupings.push({ conv, at: this.#now, users: new Set([...members.keys(), ...users]) });
+    for (const user of users)
+      if (areMembers) members.set(user, this.#now);
+      else members.delete(user);
+  }
+
+  /** A user blocks another one, or ends the block. */
+  setBlocked(user, blocked, isOn) {
+    if (isOn) this.#blocks.push({ user, blocked, since: this.#now, until: Infinity });
+    else this.#blocksOf(user, blocked).at(-1).until = this.#now;
   }
 
   /** The node has given a device a message with its body, by any request or event. */
@@ -115,10 +149,13 @@ export class Model {
   visited(device, listed = undefined) {
     const { id: chain } = this.chainOf(device.user);
     device.seenAt = this.#now;
+    device.memory.visits.push(this.#now);
     device.restoredAt ??= device.isRestored ? this.#now : undefined;
     this.#visits.push({ device, at: this.#now, chain });
     const { unlisted } = device.memory;
-    const ids = this.deviceIdsOf(device.user).filter((id) => listed?.every((each) => each.device !== id));
+    const renewalSeenAt = device.memory.visits.find((at) => at > this.renewedAt && this.renewedAt > device.addedAt);
+    const isWaiting = this.#now < renewalSeenAt + AWAITED_FOR;
+    const ids = this.deviceIdsOf(device.user).filter((id) => !isWaiting && listed?.every((each) => each.device !== id));
     device.memory.unlisted = new Map(ids.map((id) => [id, (unlisted.get(id) ?? 0) + 1]));
   }
 
@@ -126,6 +163,27 @@ export class Model {
 
   entryOf(word) {
     return this.#byWord.get(word);
+  }
+
+  membersOf(conv) {
+    return this.#groups.get(conv);
+  }
+
+  groupsOf(user) {
+    return [...this.#groups.keys()].filter((conv) => this.membersOf(conv).has(user));
+  }
+
+  /** Returns the groups of which a user has ever been a member. */
+  everJoinedBy(user) {
+    return this.#regroupings.filter(({ users }) => users.has(user)).map(({ conv }) => conv);
+  }
+
+  #blocksOf(user, blocked) {
+    return this.#blocks.filter((block) => block.user === user && block.blocked === blocked);
+  }
+
+  blocks(user, blocked) {
+    return this.#blocksOf(user, blocked).at(-1)?.until === Infinity;
   }
 
   chainOf(user) {
@@ -225,6 +283,13 @@ export class Model {
     return !wasResent && !wasCarried && this.#now > entry.at + RESENT_FOR + HOUR;
   }
 
+  /** Rule 4: whether the time is over in which an author may send an entry to the present chain of a user. */
+  isPastAsking(entry, user) {
+    const { id, since } = this.chainOf(user);
+    const isForEarlierChain = entry.chains.has(user) && entry.chains.get(user) !== id && entry.at + HOUR < since;
+    return isForEarlierChain && this.#now > entry.at + RESENT_FOR + DAY;
+  }
+
   /** Rule 5. */
   isErasedFor(text, user) {
     return text.from !== user && text.erasedAt < this.fetchedAt(text, user);
@@ -232,13 +297,73 @@ export class Model {
 
   /** Rule 6: returns the users of whom a check mark claims too much. */
   overstatedBy(state, text) {
-    const isCounted = (user) => user !== text.from && (text.conv[0] !== "g" || this.members.get(user) < text.at);
+    const isCounted = (user) =>
+      user !== text.from &&
+      (text.conv[0] !== "g" || (this.membersOf(text.conv).get(user) < text.at && !this.#countsAsBlocking(user, text)));
     const readAt = (user) => this.#reads.get(`${user} ${this.convOf(text, user)}`) ?? 0;
-    const isInTime = ({ addedAt }) => addedAt > text.at && addedAt < text.at + EXPIRED_AFTER;
-    const hasGot = (user) =>
-      this.fetchedAt(text, user) < Infinity ||
-      this.#family.devices.some((each) => each.user === user && isInTime(each));
+    const hasGot = (user) => this.#hasGot(text, user);
     const isTrue = { delivered: hasGot, read: (user) => hasGot(user) && readAt(user) >= text.at }[state];
     return isTrue && !text.erasedAt ? [...text.chains.keys()].filter((user) => isCounted(user) && !isTrue(user)) : [];
+  }
+
+  #hasGot(entry, user) {
+    const isInTime = ({ addedAt }) => addedAt > entry.at && addedAt < entry.at + EXPIRED_AFTER;
+    return (
+      this.fetchedAt(entry, user) < Infinity ||
+      this.#family.devices.some((each) => each.user === user && isInTime(each))
+    );
+  }
+
+  /** A group learns of the end of a block with the next receipt of the blocking user. */
+  #countsAsBlocking(user, { from, conv, at }) {
+    const hasReceiptSince = (until) =>
+      this.textsFor(user, conv).some(
+        (text) => text.from !== user && text.at > until && this.fetchedAt(text, user) < at,
+      );
+    return this.#blocksOf(user, from).some(({ until }) => !hasReceiptSince(until));
+  }
+
+  /** Rule 7: whether the timer of a text has surely ended. */
+  hasDisappeared({ endsAt }) {
+    return this.#now > endsAt + CLOCK_LAG;
+  }
+
+  /** Rule 7: whether any device may have ended a text. */
+  mayHaveEnded({ endsAt, erasedAt }) {
+    return !!erasedAt || this.#now > endsAt - CLOCK_LAG;
+  }
+
+  /** Rule 7: whether a device has got the erasure of a text. */
+  knowsErasure(text, { user, memory }) {
+    return memory.erasures.has(text.mid) || this.isErasedFor(text, user);
+  }
+
+  /** Rule 8: returns the times of the changes that a user gets in a conversation. */
+  changesFor(user, conv) {
+    const regroupings = this.#regroupings.filter((each) => each.conv === conv && each.users.has(user));
+    const erasures = this.textsFor(user, conv).flatMap(({ erasedAt }) => erasedAt ?? []);
+    return [...regroupings.map(({ at }) => at), ...erasures];
+  }
+
+  /** Rule 8: whether a device may have missed a change. A device does not follow the log from before its first visit. */
+  hasMissed({ memory, addedAt }, at) {
+    const isInTime = (visit) => visit >= at && visit < at + KEPT_FOR;
+    return this.#now >= at + KEPT_FOR && (addedAt > at || !memory.visits.some(isInTime));
+  }
+
+  /** Rule 9. */
+  isMuted({ conv, from, at }, user) {
+    return conv[0] === "g" && this.#blocksOf(user, from).some(({ since, until }) => since < at && at < until);
+  }
+
+  /** Rule 10: whether the device that has made an edit must repeat it for a user. */
+  mustRepeat(edit, user) {
+    const { device, from, conv, at, chains } = edit;
+    const isMember = (each) => conv[0] !== "g" || this.membersOf(conv).get(each) < at;
+    const isCounted = [from, user].every(isMember) && !this.#blocksOf(user, from).length && !this.blocks(from, user);
+    const hasExpired = this.#now > at + EXPIRED_AFTER && !this.#hasGot(edit, user);
+    const isSameChain = [from, user].every((each) => chains.get(each) === this.chainOf(each).id);
+    const isKept = !device.isLost && !device.isRestored && this.#now < at + REACHABLE_FOR;
+    return from !== user && isCounted && hasExpired && isSameChain && isKept;
   }
 }

@@ -17,6 +17,9 @@ const REAPPROVAL = [
   { ...step(1, ANN, "read"), device: 1 },
 ];
 
+/** Ann writes to Bob with a timer of a day. */
+const DISAPPEARING = { ...step(1, ANN, "setTimer", DIRECT), pick: 2 };
+
 export const PLANTED_BUGS = {
   "silent hole": {
     file: "client/sources/holes.js",
@@ -72,6 +75,67 @@ export const PLANTED_BUGS = {
       step(10, ANN, "answer"),
       step(1, BOB, "read"),
     ],
+  },
+  "disappeared text shown": {
+    file: "client/model/projection.js",
+    from: "ttl_s && !change ?",
+    to: "false ?",
+    steps: [DISAPPEARING, step(2, ANN, "lookOffline")],
+  },
+  "disappeared text stored": {
+    file: "client/messages/expiry-keeper.js",
+    from: "this.#isLive = !!this.#clock;",
+    to: "",
+    steps: [DISAPPEARING, step(2, CY, "read"), step(31, ANN, "read")],
+  },
+  "erased text stored": {
+    file: "client/model/row.js",
+    from: "export const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) => ({",
+    to: "export const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s, body }) => ({ body,",
+    steps: [step(1, ANN, "erase", DIRECT)],
+  },
+  "silent erasure": {
+    file: "client/sources/holes.js",
+    from: "return end > after",
+    to: "return false",
+    steps: [step(1, ANN, "regret", DIRECT), step(31, BOB, "read")],
+  },
+  "false warning": {
+    file: "e2ee/reader-watch/watch.js",
+    from: ", whileAway: true",
+    to: "",
+    steps: [
+      step(1, CY, "changeMembership"),
+      step(1, BOB, "read"),
+      step(1, ANN, "changeMembership"),
+      step(31, ANN, "write"),
+      step(1, BOB, "read"),
+    ],
+  },
+  "empty gap": {
+    file: "client/sources/holes.js",
+    from: ["isStart || since <= after ? []", "n: since"],
+    to: ["isStart ? []", "n: upTo"],
+    steps: [step(1, ANN, "write", DIRECT), step(1, BOB, "read"), step(1, ANN, "write"), step(31, BOB, "read")],
+  },
+  "pointless question": {
+    file: "e2ee/earlier-messages/rules.js",
+    from: "start !== undefined &&",
+    to: "false &&",
+    steps: [step(1, BOB, "lose"), step(1, ANN, "write", DIRECT), step(1, BOB, "read"), step(33, BOB, "read")],
+  },
+  // Only the lost device of Ann had the text.
+  "endless questions": {
+    file: "e2ee/earlier-messages/rules.js",
+    from: "? at + KEEP_FOR : Infinity",
+    to: "? at + PAUSE_MAX : Infinity",
+    steps: [step(1, BOB, "lose"), step(1, ANN, "write", DIRECT), step(1, ANN, "lose")],
+  },
+  "too many generations": {
+    file: "e2ee/earlier-messages/renewals.js",
+    from: "({ group }) => group.id === id",
+    to: "() => true",
+    steps: [step(1, BOB, "replacePhone")],
   },
   // A race: a refill of the key packages overlaps the renewal of the device's key.
   "packages of a removed key": {

@@ -23,10 +23,17 @@ function stepsOf(seed, length) {
   });
 }
 
-/** Every fourth family has a user of the last release, and another fourth signs in again after each long absence. */
+/** Members of the club beside the family. */
+const OUTSIDERS = 17;
+
+/**
+ * Every fourth family has a user of the last release, and another fourth signs in again after each long absence.
+ * Every fifth is in a club.
+ */
 export const planOf = (seed, length) => ({
   seed,
   steps: stepsOf(seed, length),
   hasReleased: seed % 4 === 0,
   hasShortTokens: seed % 4 === 1,
+  outsiders: seed % 5 === 0 ? OUTSIDERS : 0,
 });

@@ -3,7 +3,7 @@
 
 import { setMaxListeners } from "node:events";
 import { refusalFaults } from "../walk/refusals.js";
-import { ACTIONS, write } from "./actions.js";
+import { ACTIONS, isOpenFor, write } from "./actions.js";
 import { DAY, EXPIRED_AFTER, HOUR } from "./ageing-node.js";
 import { Family, RELEASED } from "./family.js";
 import { Judge } from "./judge.js";
@@ -15,8 +15,15 @@ setMaxListeners(0);
 const LAST_PAUSES = [2 * HOUR, 2 * HOUR, DAY + HOUR, DAY + HOUR, DAY + HOUR];
 /** Time after which a new device asks the senders, and a question is first repeated. In milliseconds. */
 const ASKS_AGAIN = 61_000;
+/** Days after which the questions must have ended. A device makes one attempt in a short visit, and four are always due. */
+const QUESTIONS_END_WITHIN = 6;
+/** Days in a row without a question that count as their end. */
+const QUIET_DAYS = 2;
 
-/** Returns the `faults`, the `excused` differences, a `summary` and the `story`. `seed` chooses the delays. With `endsAtFault`, no step follows a fault. */
+/**
+ * Returns the `faults`, the `excused` differences, a `summary` and the `story`. `seed` chooses the delays.
+ * With `endsAtFault`, no step follows a fault.
+ */
 export async function liveThrough(libraries, { steps, seed, endsAtFault, ...options }) {
   const family = new Family(seed);
   const record = (error) => family.errors.push(error);
@@ -27,6 +34,7 @@ export async function liveThrough(libraries, { steps, seed, endsAtFault, ...opti
     const isOver = () => endsAtFault && family.faults.size;
     for (const step of steps) if (!isOver()) await take(family, step);
     if (!isOver()) summary = summaryOf(family, await reunite(family));
+    if (!isOver()) await rest(family);
   } catch (error) {
     family.report([{ kind: "stuck", text: error.stack }]);
   } finally {
@@ -44,29 +52,37 @@ function summaryOf({ day, node }, { counts: { readable, placeholders, missing } 
 }
 
 /** Returns the user who has waited longest for a message that has not expired, and the time until it does. */
-function nextExpiry({ model, clock }) {
+function nextExpiry({ model, clock }, users) {
   for (const entry of model.entries.filter(({ at }) => at + EXPIRED_AFTER > clock.now() + 2 * HOUR)) {
     const user = [...entry.chains.keys()].find(
-      (each) => each !== entry.from && model.fetchedAt(entry, each) === Infinity,
+      (each) => each !== entry.from && users.includes(each) && model.fetchedAt(entry, each) === Infinity,
     );
     if (user) return { user, ms: entry.at + EXPIRED_AFTER - clock.now() };
   }
 }
 
+/** Half of the messages of a relative go to a group, and most of those of the others. `number` is below 12. */
+function chooseConv(family, user, number) {
+  const groups = family.model.groupsOf(user);
+  if (groups.length && number < (family.relatives.includes(user) ? 6 : 11))
+    return number < 2 ? groups[0] : groups.at(-1);
+  const others = family.othersOf(user);
+  return `u:${others[number % others.length]}`;
+}
+
 /** Steps are more than an hour apart, so each sender loads the present chains. */
 async function take(family, step) {
-  const { model, away, clock } = family;
+  const { away, clock } = family;
   const { needsTab, isRare, run } = ACTIONS[step.action];
-  const expiry = step.wait === "expiry" ? (nextExpiry(family) ?? { ms: DAY }) : undefined;
+  const active = family.users.filter((user) => !family.quiet.has(user));
+  const expiry = step.wait === "expiry" ? (nextExpiry(family, active) ?? { ms: DAY }) : undefined;
   await family.wait(expiry?.ms ?? step.wait * DAY);
   for (const [user, until] of away) if (until < clock.now()) away.delete(user);
-  const able = family.users.filter((user) => !isRare || user !== RELEASED);
+  const able = active.filter((user) => !isRare || user !== RELEASED);
   const present = able.some((user) => !away.has(user)) ? able.filter((user) => !away.has(user)) : able;
   const user = able.includes(expiry?.user) ? expiry.user : present[step.user % present.length];
   const devices = family.devicesOf(user);
-  // Half of the messages go to the group.
-  const others = family.othersOf(user);
-  const conv = step.conv < 6 && model.members.has(user) ? family.group : `u:${others[step.conv % others.length]}`;
+  const conv = chooseConv(family, user, step.conv);
   const device = devices[step.device % devices.length] ?? (needsTab || !isRare ? family.addDevice(user) : undefined);
   if (!device) return;
   const tab = needsTab && (await family.arrive(device));
@@ -78,11 +94,19 @@ async function take(family, step) {
   if (step.absence) away.set(user, clock.now() + step.absence * DAY);
 }
 
-/** Lets authors write to the users who wait for their answers. A device asks again when it has heard from the author. */
+/**
+ * Lets authors write to the users who wait for their answers. A device asks again when it has heard from the author,
+ * and an author who hides when she is online answers when she writes in the group.
+ */
 async function greet(family, { awaited }) {
-  for (const [user, other] of [...awaited].map((pair) => pair.split(" "))) {
+  const greetings = [...awaited].map((line) => {
+    const [user, other, conv] = line.split(" ");
+    const isShared = conv[0] === "g" && [user, other].every((each) => isOpenFor(family, each, conv));
+    return `${user} ${isShared ? conv : `u:${other}`}`;
+  });
+  for (const [user, conv] of [...new Set(greetings)].map((line) => line.split(" "))) {
     const [device] = family.devicesOf(user);
-    await write({ family, user, device, tab: device.tabs[0], conv: `u:${other}` });
+    await write({ family, user, device, tab: device.tabs[0], conv });
   }
 }
 
@@ -94,11 +118,13 @@ async function reunite(family) {
     await family.wait(pause);
     family.story.push(`day ${family.day.toFixed(1)}: all devices are online`);
     for (const user of family.users) if (!family.devicesOf(user).length) family.addDevice(user);
-    for (const device of family.devices.filter(({ isLost }) => !isLost)) await family.arrive(device);
+    const devices = family.devices.filter(({ isLost }) => !isLost);
+    await family.arriveAll(devices.filter(({ user }) => family.quiet.has(user)));
+    for (const device of devices) await family.arrive(device);
     // A device that starts over leaves the others of its user waiting.
     for (const { device } of family.tabs) if (!device.tabs[0].isActive) await family.arrive(device);
     const { tabs } = family;
-    for (const tab of tabs) await family.agree(tab);
+    await family.agree(tabs);
     for (const tab of tabs) await family.openBackup(tab);
     await family.scroll(tabs);
     if (visit) await greet(family, judge);
@@ -116,4 +142,26 @@ async function reunite(family) {
   }
   family.conclude(await judge.checkDisks());
   return judge;
+}
+
+/** Lets days pass on which all devices stay online, and nobody writes. */
+async function rest(family) {
+  const { questions, tabs } = family;
+  const askers = [];
+  const isQuiet = () => askers.length >= QUIET_DAYS && !askers.slice(-QUIET_DAYS).flat().length;
+  while (!isQuiet() && askers.length < QUESTIONS_END_WITHIN + QUIET_DAYS) {
+    const before = questions.all.length;
+    await family.wait(DAY + HOUR);
+    family.story.push(`day ${family.day.toFixed(1)}: nobody writes`);
+    await family.until(() => tabs.every((tab) => tab.isLive));
+    await family.stay();
+    const devices = questions.all.slice(before).map(({ device }) => device);
+    askers.push(devices.filter(({ isReleased }) => !(isReleased && family.excuses.grant("question of a release"))));
+  }
+  const names = [...new Set(askers.slice(-QUIET_DAYS).flat())].map(({ name }) => name);
+  if (names.length)
+    family.report([
+      { kind: "endless questions", text: `${names.join(", ")} still ask after ${askers.length} quiet days` },
+    ]);
+  family.conclude(new Judge(family, tabs).checkTasks());
 }

@@ -35,6 +35,15 @@ export class Device {
     return { user: this.user, password: PASSWORD };
   }
 
+  get subtle() {
+    return this.world.subtle;
+  }
+
+  /** A tab reports that it waits for its storage. */
+  blocked() {
+    this.world.errors.push(new Error(`another tab blocks ${this.name}`));
+  }
+
   /** Opens another tab. Returns it when it knows the state of its keys, or has had time to. */
   async open() {
     const tab = new Tab(this);
@@ -105,9 +114,9 @@ export class Tab {
         return content;
       },
     };
-    this.chat = this.modules.openChat({ url: world.url, login, seal, keepOrder: true });
+    this.chat = this.modules.openChat({ url: world.url, login, seal, keepOrder: true, requests: world.hasRequests });
     this.chat.storage.subscribe((state) => {
-      if (state === "blocked") world.errors.push(new Error(`another tab blocks ${device.name}`));
+      if (state === "blocked") device.blocked();
     });
     this.seal = this.modules.openSeal(this.chat);
     this.seal.device.subscribe(({ state }) => {

@@ -129,9 +129,11 @@ export class Disk {
   async contents() {
     const found = Object.entries(this.localStorage).map(([key, text]) => ({ place: `localStorage ${key}`, text }));
     for (const [name, { rows }] of this.#databases) {
-      for (const { key, value } of rows) {
-        const text = JSON.stringify(value) + ((await value?.content?.text?.()) ?? "");
-        found.push({ place: `${name.split(" ")[3] ?? "chat"}/${key[0]}`, text });
+      for (const row of rows) {
+        const { key, value } = row;
+        // A row never changes, and a judge reads it at each look.
+        row.content ??= JSON.stringify(value) + ((await value?.content?.text?.()) ?? "");
+        found.push({ place: `${name.split(" ")[3] ?? "chat"}/${key[0]}`, text: row.content });
       }
     }
     return found;

@@ -49,7 +49,7 @@ export function globalsOf(tab) {
 }
 
 function cryptoOf(tab) {
-  const methods = Object.entries(tab.world.subtle).map(([name, run]) => [name, (...given) => tab.work(run(...given))]);
+  const methods = Object.entries(tab.device.subtle).map(([name, run]) => [name, (...given) => tab.work(run(...given))]);
   return { subtle: Object.fromEntries(methods), getRandomValues: (bytes) => crypto.getRandomValues(bytes) };
 }
 
@@ -143,7 +143,7 @@ function socketOf(tab) {
       const { re, ev, ok } = frame;
       world.received(device, frame);
       const { end = world.clock.begin(tab), d } = this.#asked.get(re ?? ev) ?? {};
-      if (ok?.mid) world.model.accepted(d?.body, ok.mid);
+      if (ok?.mid) world.model.accepted(d?.body, ok.mid, d?.ttl_s);
       this.#asked.delete(re ?? ev);
       end();
       tab.deliver(() => this.onmessage?.(event));

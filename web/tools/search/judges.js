@@ -109,5 +109,5 @@ export const JUDGES = [
   },
   webJudge("orders", "orders", 5),
   webJudge("walks", "walk", 45),
-  webJudge("absences", "absences", 45),
+  webJudge("absences", "absences", 90),
 ];
