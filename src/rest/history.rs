@@ -444,15 +444,19 @@ pub(super) async fn trimmed(
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
     let after = Number(number("after", after.as_deref(), END)?.unwrap_or(0));
-    let found = match rest.accounts.find(&user, ListTrimmed { after, conv: None }).await {
+    let (found, changes, forks) = tokio::join!(
+        rest.accounts.find(&user, ListTrimmed { after, conv: None }),
+        rest.accounts.ask(&user, ListTrimmedChanges { after }),
+        rest.accounts.ask(&user, ListForks {}),
+    );
+    let found = match found {
         Err(Refusal::Upgrading) => {
             let detail = "the cluster records dropped messages only after its upgrade to level 5";
             return Err(Problem::new(Code::NotFound, detail));
         }
         found => found?,
     };
-    let changes = or_empty(rest.accounts.ask(&user, ListTrimmedChanges { after }).await)?;
-    let forks = or_empty(rest.accounts.ask(&user, ListForks {}).await)?;
+    let (changes, forks) = (or_empty(changes)?, or_empty(forks)?);
     let fork = |(epoch, n): (Epoch, Number)| Fork { epoch: epoch.to_string(), n: n.0 };
     let forks = forks.into_iter().map(fork).collect();
     let epoch = found.as_ref().map(|found| found.epoch.to_string());
