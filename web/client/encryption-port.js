@@ -39,7 +39,7 @@ export {
 } from "./model/row.js";
 export { TIMER, readTimer } from "./model/timer.js";
 export { ProxyWatch } from "./answers.js";
-export { applyCoverage, coverageOf, holesOf, isNewGap } from "./sources/holes.js";
+export { applyCoverage, coverageOf, holesOf, isNewGap, lastHoleOf } from "./sources/holes.js";
 export { frozenError } from "./storage/freeze.js";
 export { indexedDbStore } from "./storage/indexed-db.js";
 export { memoryStore } from "./storage/memory-store.js";

@@ -3,14 +3,14 @@
 // Promises: a text is encrypted again only for the chain that its record names. A notice has no text, so each member who lacks an
 // edit asks for it, and the rules for earlier messages decide. A node sees neither the edited message nor the kind.
 
-import { EDITED, contentFieldsIn, holesOf, noticeBody } from "../client/encryption-port.js";
+import { EDITED, contentFieldsIn, noticeBody } from "../client/encryption-port.js";
 import { forgetUnsent } from "./content-copies.js";
 import { findAudience, isRecordedChain } from "./earlier-messages/audiences.js";
 import { hashOf } from "./encoding.js";
 import { envelopeOf } from "./envelope.js";
 
 /** @import { Conv } from "../client/rookery.js" */
-/** @import { ChatPort, Repetition, RepetitionOutcome } from "../client/encryption-port.js" */
+/** @import { Repetition, RepetitionOutcome } from "../client/encryption-port.js" */
 /** @import { Content } from "./content-copies.js" */
 /** @import { Recorded } from "./content-form.js" */
 /** @import { Devices, Directory } from "./device-directory.js" */
@@ -19,7 +19,6 @@ import { envelopeOf } from "./envelope.js";
  * Parts of the encryption that a repetition needs.
  *
  * @typedef {object} Parts
- * @property {ChatPort} chat
  * @property {Vault} vault
  * @property {Directory} directory
  * @property {(conv: Conv, content: Content, cid: string) => Promise<Content>} close
@@ -29,9 +28,9 @@ import { envelopeOf } from "./envelope.js";
 
 /** Returns the message that repeats edits. Undefined if there must be none. @param {Parts} parts @param {Repetition} repetition @returns {Promise<RepetitionOutcome>} */
 export async function sealRepetition(parts, { conv, edits, cid }) {
-  const { chat, vault, directory, close } = parts;
+  const { vault, directory, close } = parts;
   if (conv[0] === "g") return close(conv, { kind: EDITED, body: noticeBody(edits) }, cid);
-  if (holesOf(chat.data).open.length || (await parts.isBehind())) return "later";
+  if (await parts.isBehind()) return "later";
   const [edit] = edits;
   const { kind = "", body = "", reply_to: target = "" } = edit;
   // A node can have written clear text, which must not get the user's signature.

@@ -408,16 +408,15 @@ class Encryption {
 
   /** @param {import("../client/encryption-port.js").Repetition} repetition */
   async #sealRepetition(repetition) {
-    const { backup, device, directory, earlier, outbound, readers, vault } = await this.#ready();
+    const { device, directory, earlier, outbound, readers, vault } = await this.#ready();
     await device.ready();
     /** @type {import("./repeated-edits.js").Parts} */
     const parts = {
-      chat: this.#chat,
       vault,
       directory,
       close: this.close.bind(this),
       isClear: async (conv) => outbound.allowsClearText(conv, await readers.of(conv)),
-      isBehind: async () => (await earlier.transfer.isBehind()) || backup.isRestoring(),
+      isBehind: () => earlier.isBehind(),
     };
     return sealRepetition(parts, repetition);
   }

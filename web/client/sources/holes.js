@@ -38,6 +38,12 @@ const HOLES = "holes";
 /** @param {Pick<Data, "tables">} data @returns {Holes} */
 export const holesOf = ({ tables }) => tables.self.get(HOLES) ?? { open: [] };
 
+/** Returns an id of the last hole that this device has missed. @param {Pick<Data, "tables">} data */
+export function lastHoleOf(data) {
+  const { missed } = holesOf(data);
+  return missed && `${missed.era} ${missed.upTo}`;
+}
+
 /** Whether a change stores the last gaps of new holes. @param {Change} change */
 export const isNewGap = ({ table, key, row }) => table === "self" && key === HOLES && !row?.open.length;
 
@@ -78,34 +84,19 @@ function trimmedIn(host, { after, upTo, unloaded }) {
 }
 
 /** @param {Messages} messages @param {Hole} hole @param {Trimmed} trimmed @returns {Extract<Input, { type: "gap" | "changeGap" }>[]} */
-function gapsIn(messages, { after, upTo, isStart, unloaded }, { since, conversations, changes }) {
+function gapsIn(messages, { after, upTo, isStart, unloaded }, { since, conversations, changes = [] }) {
+  /** @param {{ conv: string, n: number, title?: string }} dropped @returns {{ conv: Conv, title?: string, range: Range }} */
+  const placeOf = ({ conv, n, title }) => ({ conv: /** @type {Conv} */ (conv), title, range: [after, Math.min(n, upTo)] });
   const unknown = isStart || since <= after ? [] : messages.summaries.filter(({ at }) => at);
-  /** @type {{ conv: string, n: number, title?: string }[]} */
-  const found = [...conversations, ...unknown.map(({ conv }) => ({ conv, n: since }))];
-  /** @type {Extract<Input, { type: "gap" }>[]} */
-  const gaps = found.flatMap(({ conv: id, n, title }) => {
-    const conv = /** @type {Conv} */ (id);
+  const found = [...conversations, ...unknown.map(({ conv }) => ({ conv, n: since }))].map(placeOf);
+  const gaps = found.flatMap(({ conv, title, range: missed }) => {
     // The history of a listed conversation tells its own gap.
     if (isStart && messages.summary(conv).unloaded) return [];
-    /** @type {Extract<Input, { type: "gap" }>} */
-    const missed = { type: "gap", conv, title, range: [after, Math.min(n, upTo)] };
-    const older = without(unloaded?.[conv] ?? [], [[missed.range[1], Infinity]]);
-    return union([missed.range, ...older]).map((range) => ({ ...missed, range }));
+    const older = without(unloaded?.[conv] ?? [], [[missed[1], Infinity]]);
+    return union([missed, ...older]).map((range) => ({ type: /** @type {const} */ ("gap"), conv, title, range }));
   });
-  return [...gaps, ...changeGapsIn({ after, upTo, isStart }, changes)];
-}
-
-/**
- * @param {Pick<Hole, "after" | "upTo" | "isStart">} hole @param {{ conv: string, n: number, title?: string }[]} [changes]
- * @returns {Extract<Input, { type: "changeGap" }>[]}
- */
-function changeGapsIn({ after, upTo, isStart }, changes = []) {
-  return changes.flatMap(({ conv, n, title }) => {
-    const end = Math.min(n, upTo);
-    return end > after
-      ? { type: "changeGap", conv: /** @type {Conv} */ (conv), title, isStart, range: [after, end] }
-      : [];
-  });
+  const changed = changes.map(placeOf).filter(({ range }) => range[1] > after);
+  return [...gaps, ...changed.map((place) => ({ type: /** @type {const} */ ("changeGap"), ...place, isStart }))];
 }
 
 /**

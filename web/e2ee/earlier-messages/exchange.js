@@ -150,6 +150,11 @@ export class EarlierMessages {
     if (await this.#guard.placed(messages)) this.schedule();
   }
 
+  /** Whether the backup or another device may still bring messages, edits and erasures. */
+  async isBehind() {
+    return holesOf(this.#chat.data).open.length > 0 || (await this.transfer.isBehind()) || this.#isRestoring();
+  }
+
   /** Shows the stored state in this tab. */
   async show() {
     await this.transfer.show();
@@ -241,13 +246,11 @@ export class EarlierMessages {
     const isRepetition = (/** @type {Task} */ task) =>
       task.mid > mid && task.from === from && task.device === device && task.body === body;
     if (from !== this.#device.user && tasks.some(isRepetition)) return;
-    const hasHole = holesOf(this.#chat.data).open.length > 0;
     // The coverage of an answer to the own user needs the gaps.
-    if (hasHole && question.from === this.#device.user) return Infinity;
+    if (from === this.#device.user && holesOf(this.#chat.data).open.length) return Infinity;
     // The backup can finish during the answer.
     this.#hasDeferred = true;
-    const isBehind = hasHole || (await this.transfer.isBehind()) || (await this.#isRestoring());
-    const again = await this.#answerWriter.answer(question, isBehind);
+    const again = await this.#answerWriter.answer(question, await this.isBehind());
     if (!again && from === this.#device.user && readQuestion(body).all) this.#questionWriter.ownDeviceArrived();
     return again;
   }

@@ -1,6 +1,6 @@
 // Transfer: the question of a new or returning device for the messages of the user's other devices, and its progress.
 
-import { holesOf, live, messagesOf, presentGapsOf } from "../../client/encryption-port.js";
+import { holesOf, lastHoleOf, live, messagesOf, presentGapsOf } from "../../client/encryption-port.js";
 import { isSpare, readEntry } from "../device-chain.js";
 import { countDevices } from "../public-account.js";
 import { HOUR } from "./rules.js";
@@ -74,14 +74,9 @@ export class Transfer {
 
   /** Whether another device of the user may still tell of messages and erasures that this one has missed. */
   async isBehind() {
-    const hole = this.#lastHole();
+    const hole = lastHoleOf(this.#chat.data);
     const isUnasked = !!hole && hole !== (await this.question())?.hole;
     return isUnasked ? countDevices(await this.#directory.known(this.#device.user)) > 1 : !!(await this.awaited());
-  }
-
-  #lastHole() {
-    const { missed } = holesOf(this.#chat.data);
-    return missed && `${missed.era} ${missed.upTo}`;
   }
 
   /**
@@ -98,7 +93,7 @@ export class Transfer {
     const [own, question] = await Promise.all([this.#directory.known(user), this.question()]);
     if (!own || countDevices(own) < 2) return Infinity;
     const signers = own.chain.map(readEntry).find(({ key }) => key === keys.publicKey)?.signatures;
-    const hole = this.#lastHole();
+    const hole = lastHoleOf(this.#chat.data);
     /** @type {Question} */
     const next = { key: keys.publicKey, state: "asked", at: Date.now(), hole };
     if (!question && signers?.length === 2) {

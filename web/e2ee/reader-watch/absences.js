@@ -2,7 +2,7 @@
 //
 // A node can claim a gap and any time, so only the device's own clock proves an absence. The tab with the socket does this work.
 
-import { holesOf } from "../../client/encryption-port.js";
+import { lastHoleOf } from "../../client/encryption-port.js";
 import { withRetry } from "../device-directory.js";
 import { afterContact } from "./rules.js";
 
@@ -76,8 +76,7 @@ export class Absences {
     const { chat, device, vault } = this.#parts;
     await device.started;
     await vault.locked(async () => {
-      const [old, { missed }] = [await this.#stored(), holesOf(chat.data)];
-      const hole = missed && `${missed.era} ${missed.upTo}`;
+      const [old, hole] = [await this.#stored(), lastHoleOf(chat.data)];
       const { row, hasMissed } = afterContact(old, { now: Date.now(), hole, hasCaughtUp });
       /** @type {KnownReaders[]} */
       const known = hasMissed ? await vault.all("readers") : [];

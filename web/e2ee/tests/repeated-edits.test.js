@@ -15,7 +15,6 @@ function repeat(given = {}, edit = { audience: ["old", 0] }) {
     table === "audiences" ? { conv, readers: { bob: key } } : { audience: [sealedFor, 1] };
   return sealRepetition(
     {
-      chat: { data: { tables: { self: new Map() } } },
       vault: { get, write: async () => {} },
       directory: { devices: async () => chain, known: async () => loaded },
       close: async () => ({ kind: ".mls", body: "sealed" }),
