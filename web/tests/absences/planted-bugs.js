@@ -96,9 +96,22 @@ export const PLANTED_BUGS = {
   },
   "silent erasure": {
     file: "client/sources/holes.js",
-    from: "return end > after",
-    to: "return false",
+    from: "range[1] > after",
+    to: "false",
     steps: [step(1, ANN, "regret", DIRECT), step(31, BOB, "read")],
+  },
+  // Without the coverage, the gap line stays, and excuses the text at each visit.
+  "erasure not shared": {
+    file: "e2ee/earlier-messages/answer-reader.js",
+    from: ["extras.map(({ erased }) => erased)", "if (coverage) await"],
+    to: ["[]", "if (false) await"],
+    steps: [step(1, BOB, "addDevice"), step(1, ANN, "regret", DIRECT), step(1, BOB, "read"), step(100, CY, "read")],
+  },
+  "edit not repeated": {
+    file: "client/model/repetition.js",
+    from: '? "due" :',
+    to: '? "waiting" :',
+    steps: [{ ...step(1, ANN, "regret", DIRECT), pick: 1 }, step(31, BOB, "read")],
   },
   "false warning": {
     file: "e2ee/reader-watch/watch.js",
@@ -130,6 +143,18 @@ export const PLANTED_BUGS = {
     from: "? at + KEEP_FOR : Infinity",
     to: "? at + PAUSE_MAX : Infinity",
     steps: [step(1, BOB, "lose"), step(1, ANN, "write", DIRECT), step(1, ANN, "lose")],
+  },
+  "foreign task": {
+    file: "e2ee/earlier-messages/answer-writer.js",
+    from: "if (!mids.length) return;",
+    to: "if (!mids.length) return Infinity;",
+    steps: [step(1, BOB, "lose"), step(1, ANN, "write"), step(1, BOB, "read")],
+  },
+  "blocked storage": {
+    file: "client/storage/wait-watch.js",
+    from: "if (this.#waits.delete(wait)) this.#restart();",
+    to: 'if (this.#waits.delete(wait)) this.#report("blocked");',
+    steps: [step(1, ANN, "read")],
   },
   "too many generations": {
     file: "e2ee/earlier-messages/renewals.js",
