@@ -164,8 +164,11 @@ impl<'a> Inbound<'a> {
     async fn open_held(&mut self) -> Stored<()> {
         self.commit()?;
         for Held { message, reason } in self.bot.store.with(Tables::held)? {
-            if reason == Reason::Unreadable {
-                self.open(0, message.into()).await?;
+            match reason {
+                Reason::Unreadable if is_recent(&message) => self.open(0, message.into()).await?,
+                // Opening it would begin its requests anew.
+                Reason::Unreadable => self.steps.push(Step::Release(message.mid)),
+                Reason::NewKeys(_) => {}
             }
         }
         Ok(())
@@ -237,7 +240,11 @@ impl<'a> Inbound<'a> {
 fn can_become_readable(message: &Arrival, why: &str) -> bool {
     let is_final =
         [Unreadable::Malformed, Unreadable::WrongSender].iter().any(|it| it.to_string() == why);
-    !is_final && system::now_ms().saturating_sub(message.at) < UNREADABLE_MAX_MS
+    !is_final && is_recent(message)
+}
+
+fn is_recent(message: &Arrival) -> bool {
+    system::now_ms().saturating_sub(message.at) < UNREADABLE_MAX_MS
 }
 
 /// Decides about a decrypted message by the keys of its sender.
