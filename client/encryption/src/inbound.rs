@@ -55,12 +55,12 @@ impl EncryptionState {
             // A node could pass clear text off as an erased message, which is not checked.
             Event::Message { message, .. } if message.erased => {
                 message.body.clear();
-                self.record(|rules| rules.delivered(header.n));
+                self.take_erased(&header, &message.kind);
                 Protection::None
             }
             Event::Sent { sent, .. } if sent.erased => {
                 sent.body.iter_mut().for_each(String::clear);
-                self.record(|rules| rules.delivered(header.n));
+                self.take_erased(&header, sent.kind.as_deref().unwrap_or_default());
                 Protection::None
             }
             Event::Message { message, .. } => {
@@ -182,6 +182,16 @@ impl EncryptionState {
         if let Err(fault) = self.change(change) {
             self.notify(Notice::Failed(fault.message));
         }
+    }
+
+    /// Takes a message that was erased before this device got it.
+    fn take_erased(&self, header: &SavedMessage, kind: &str) {
+        self.record(|rules| {
+            rules.delivered(header.n);
+            if kind.starts_with('.') {
+                rules.skip_erasure(&header.mid, self.now());
+            }
+        });
     }
 
     /// Like `record`, and removes deleted contents from the file.

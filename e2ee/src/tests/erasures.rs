@@ -79,6 +79,9 @@ fn a_new_device_keeps_an_erasure_without_its_message_and_passes_it_on() {
     let mid = "0".repeat(26);
     old.keep_erasure_in("u:ann", &mid, world.now);
     old.forget(&"1".repeat(26), world.now);
+    let story = "2".repeat(26);
+    old.skip_erasure(&story, world.now);
+    old.keep_erasure_in("u:ann", &story, world.now);
     for name in ["second", "third"] {
         old.delete_old(world.now + 100 * DAY);
         world.upload(&mut old);

@@ -160,6 +160,12 @@ impl Rules {
         self.backup.add_erasure(conv, mid, now);
     }
 
+    /// Records that a silent message has arrived without its content, such as a story that has ended.
+    /// Its erasure then goes neither into the backup nor to the user's other devices.
+    pub fn skip_erasure(&mut self, mid: &str, now: Duration) {
+        self.backup.insert(mid.to_owned(), State::Disappearing, now);
+    }
+
     /// Keeps the deletions of an own decrypted message of the kind `.delete`, at the position `n`.
     pub fn keep_deletions(&mut self, body: &str, n: u64, now: Duration) {
         let all: Vec<Value> = serde_json::from_str(body).unwrap_or_default();
