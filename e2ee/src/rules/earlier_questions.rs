@@ -160,9 +160,18 @@ impl Rules {
         }
     }
 
-    /// Returns whether no rule lets the author of a message answer.
-    fn is_futile(&self, MissingMessage { from, is_out_of_reach, .. }: &MissingMessage) -> bool {
-        *from != self.user && (*is_out_of_reach || self.is_blocked(from) || self.has_ended(from))
+    /// Returns whether no rule lets the author of a message answer, or lets this device ask.
+    fn is_futile(&self, missing: &MissingMessage) -> bool {
+        let MissingMessage { from, is_out_of_reach, .. } = missing;
+        let shows_presence = self.is_hidden_from(from) && self.needs_direct_request(missing);
+        *from != self.user
+            && (*is_out_of_reach || shows_presence || self.is_blocked(from) || self.has_ended(from))
+    }
+
+    /// Returns whether no request in a group can reach the author of a message.
+    fn needs_direct_request(&self, missing: &MissingMessage) -> bool {
+        let MissingMessage { conv, from, is_direct, .. } = missing;
+        *is_direct || conv.starts_with("u:") || self.is_apart(conv, from) || self.is_writer(from)
     }
 
     /// Returns the conversation for a request. One first request in a group serves for all authors. A
@@ -172,8 +181,8 @@ impl Rules {
         if (missing.asks_own_devices && has_others) || self.is_futile(missing) {
             return format!("u:{}", self.user);
         }
-        let is_apart = missing.is_direct || self.is_apart(conv, from) || self.is_writer(from);
         let is_later = missing.is_late(now) && !self.is_hidden_from(from);
-        if *from == self.user || is_apart || is_later { format!("u:{from}") } else { conv.clone() }
+        let is_direct = *from == self.user || is_later || self.needs_direct_request(missing);
+        if is_direct { format!("u:{from}") } else { conv.clone() }
     }
 }

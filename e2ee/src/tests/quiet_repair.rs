@@ -118,6 +118,19 @@ fn later_requests_go_to_the_author_unless_that_shows_a_presence() {
 }
 
 #[test]
+fn a_hidden_user_asks_a_stranger_only_when_that_one_has_become_a_contact() {
+    let mut world = World::new();
+    let [mut ann, mut bob] = world.devices(["ann/a", "bob/b"]);
+    let letter = world.post(&mut ann, "u:bob", &[], "text", "hello");
+    assert_eq!(world.read_alone(&mut bob, &letter), None);
+    world.now += HOUR;
+    tell_privacy(&world, &mut bob, &[], &["ann"]);
+    assert_eq!((targets(&world, &mut bob).len(), bob.next_task_at()), (0, None));
+    bob.privacy_changed();
+    assert_eq!(targets(&world, &mut bob), ["u:ann"]);
+}
+
+#[test]
 fn only_a_message_after_the_pause_causes_a_request_and_all_requests_end() {
     let mut world = World::new();
     let [mut ann, mut bob, _cy] = world.devices(["ann/a", "bob/b", "cy/c"]);

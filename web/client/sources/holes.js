@@ -86,7 +86,11 @@ function trimmedIn(host, { after, upTo, unloaded }) {
 /** @param {Messages} messages @param {Hole} hole @param {Trimmed} trimmed @returns {Extract<Input, { type: "gap" | "changeGap" }>[]} */
 function gapsIn(messages, { after, upTo, isStart, unloaded }, { since, conversations, changes = [] }) {
   /** @param {{ conv: string, n: number, title?: string }} dropped @returns {{ conv: Conv, title?: string, range: Range }} */
-  const placeOf = ({ conv, n, title }) => ({ conv: /** @type {Conv} */ (conv), title, range: [after, Math.min(n, upTo)] });
+  const placeOf = ({ conv, n, title }) => ({
+    conv: /** @type {Conv} */ (conv),
+    title,
+    range: [after, Math.min(n, upTo)],
+  });
   const unknown = isStart || since <= after ? [] : messages.summaries.filter(({ at }) => at);
   const found = [...conversations, ...unknown.map(({ conv }) => ({ conv, n: since }))].map(placeOf);
   const gaps = found.flatMap(({ conv, title, range: missed }) => {

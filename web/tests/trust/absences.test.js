@@ -1,4 +1,4 @@
-// Situations in which a node claims that a device has missed the addition of a member.
+// Situations in which a node claims that a device has missed a change.
 
 import assert from "node:assert/strict";
 import { becomes, eventually } from "../support/eventually.js";
@@ -17,6 +17,24 @@ async function missAddition(device, admin, conv, newcomer) {
 }
 
 testBothLibraries({
+  async "a dropped erasure is a gap, which no invented fork closes"({ people }, Own) {
+    const [ann, bob] = await people(Own, WebDevice);
+    const talk = bob.chat.talk(ann.conv);
+    const sent = await talk.send("Pay to 1111");
+    await reads(ann, bob.conv, sent.mid, "Pay to 1111");
+    ann.relay.withheld = [];
+    await talk.erase(sent);
+    await eventually(() => ann.relay.withheld.some(({ ev }) => ev === "erased"));
+    await ann.stop();
+    ann.relay.trim();
+    const { n } = ann.relay.trimmed;
+    ann.relay.answer = (call, json) => call.startsWith("GET /v1/trimmed") && (json.forks = [{ epoch: json.epoch, n }]);
+    await ann.start();
+    await reads(ann, bob.conv, await bob.send(ann.conv, "Later"), "Later");
+    await eventually(() => ann.hasGap(bob.conv));
+    assert.equal(ann.message(bob.conv, sent.mid).body, "Pay to 1111");
+  },
+
   async "a reader has joined while away only after an absence by the device's own clock"({ people }, Own) {
     const [ann, admin, carl, eve] = await people(Own, WebDevice, WebDevice, WebDevice);
     const conv = await createGroup(admin, ann);

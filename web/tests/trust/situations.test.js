@@ -6,14 +6,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { enrol } from "../../e2ee/tests/simulated-devices.js";
 import { becomes, eventually } from "../support/eventually.js";
 import { RustDevice, WebDevice } from "./devices.js";
-import { arrival, ask, createGroup, forge, post, reads, testBothLibraries, uploads } from "./world.js";
+import { arrival, ask, createGroup, damaged, forge, post, reads, testBothLibraries, uploads } from "./world.js";
 
 /** Times of the rules in milliseconds, each with some room: the end of a removed key, and the age of a chain for new keys. */
 const REMOVAL_ENDS = 6_000;
 const CHAIN_AGES = 11_000;
 const NO_WARNINGS = { unannounced: [], withOtherKeys: [] };
-
-const damaged = (base64) => base64.replace(/.{8}(?=.{8}$)/, "AAAAAAAA");
 
 /** Lets a relay serve the keys of a stranger in the name of a user. */
 async function swapKeys(relay, user) {

@@ -47,6 +47,7 @@ function world(t) {
   };
 }
 
+export const damaged = (base64) => base64.replace(/.{8}(?=.{8}$)/, "AAAAAAAA");
 export const arrival = (device, conv, mid) => eventually(() => device.message(conv, mid));
 export const reads = (device, conv, mid, text) => becomes(() => device.message(conv, mid)?.body, text);
 export const uploads = ({ relay }) => relay.calls.filter((call) => /^PUT \/v1\/devices\/.+\/keys$/.test(call)).length;
