@@ -25,10 +25,11 @@ const store = (vault, row) => vault.write([{ table: "self", key: keyOf(row.first
 export const noteChainStart = async (vault, entry) =>
   store(vault, { first: await hashOf(entry), at: Date.now(), isLocal: true });
 
-/** Converts a noted time. The device must be active, so that it knows the cluster's time. @param {Vault} vault @param {Directory} directory @param {string} me */
+/** Converts a noted time, and returns the start. The device must be active, so that it knows the cluster's time. @param {Vault} vault @param {Directory} directory @param {string} me */
 export async function settleChainStart(vault, directory, me) {
   const row = await presentRow(vault, directory, me);
   if (row?.isLocal) await store(vault, { first: row.first, at: row.at + directory.clock.now() - Date.now() });
+  return chainStartOf(vault, directory, me);
 }
 
 /**
@@ -43,7 +44,7 @@ export async function chainStartOf(vault, directory, me) {
 
 /** @param {Vault} vault @param {Directory} directory @param {string} me @returns {Promise<Earlier[]>} */
 export async function chainStartEntries(vault, directory, me) {
-  const start = await chainStartOf(vault, directory, me);
+  const start = await settleChainStart(vault, directory, me);
   return start ? [{ mid: "~start", kind: EXTRA, body: "", extra: { start } }] : [];
 }
 
@@ -55,7 +56,7 @@ export async function takeChainStart(vault, value) {
 
 /** Returns the start as a line of the backup. @param {Vault} vault @param {Directory} directory @param {string} me */
 export async function chainStartLines(vault, directory, me) {
-  const start = await chainStartOf(vault, directory, me);
+  const start = await settleChainStart(vault, directory, me);
   return start ? [{ setting: keyOf(start.first), value: start }] : [];
 }
 
