@@ -159,6 +159,7 @@ export class Family {
     for (const device of this.devicesOf(user)) device.lose();
     for (const device of this.devices) if (device.user === user) device.isLoggedOut = true;
     await this.node.deleteAccount(user);
+    this.model.deleted(user);
     for (const conv of this.model.groupsOf(user)) this.regrouped(conv, [user], false);
     this.users = this.users.filter((each) => each !== user);
   }
@@ -300,6 +301,9 @@ export class Family {
   }
 
   #startTab(device) {
+    // Without key packages, the device was left out of the last generations.
+    if (!device.isOffline && this.model.keyOf(device) && !this.model.isReachable(device))
+      for (const budget of this.budgetsOf(device.user)) budget.recovered(device.user);
     const tab = new Tab(device);
     device.tabs.push(tab);
     return tab;

@@ -300,6 +300,7 @@ export class Judge {
       fault("silent hole", text.word, "is missing without a line");
     for (const entry of this.#unreadable(view, text).filter((each) => model.isInvited(each, device)))
       if (model.mayLackKeys(entry, device)) this.excuses.grant("keys of a restored profile");
+      else if (model.mayLackChain(entry, device)) this.excuses.grant("unseen chain of a deleted account");
       else fault("invited but unreadable", entry.word, "needs its sender, although the device has kept its keys");
   }
 

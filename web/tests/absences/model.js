@@ -6,7 +6,8 @@
 // 1. The *addressees* of a message are its author and the other user, or the members of its group when the node confirms it.
 //    Each device of an addressee is entitled to the message. No other device may store its word.
 // 2. A device is *invited* if its key has been in its user's chain since before the message. It then opens all that the node
-//    delivers. A restored profile lacks keys, so the rule does not apply to it until all keys have been renewed.
+//    delivers. A restored profile lacks keys, so the rule does not apply to it until all keys have been renewed. Nor can a device
+//    check a sender who has started over and then deleted the account, both without that device seeing it.
 // 3. The devices of a user, and the backup of their chain, give each other all that they can read.
 // 4. Each device of the author answers for a placeholder, if the asker still has the chain of that time. Another chain gets
 //    messages for 30 days, and version 0.5.0 answers for as long. Authors fill no gaps. A block between
@@ -65,7 +66,7 @@ export class Model {
   #blocks = [];
   #byWord = new Map();
   #byBody = new Map();
-  /** Present chain of each user: `id`, `keys` by device id, `since`, and `backup` with the words that it surely has. */
+  /** Present chain of each user: `id`, `keys` by device id, `since`, `isLater`, `deletedAt`, and `backup` with the words that it surely has. */
   #chains = new Map();
   /** First time at which the node has given a message to any device of a user, by user and `mid`. */
   #fetched = new Map();
@@ -142,7 +143,11 @@ export class Model {
     }
     const [id] = entries;
     const old = this.chainOf(user);
-    this.#chains.set(user, { ...(old && old.id === id ? old : { id, since: this.#now, backup: new Set() }), keys });
+    this.#chains.set(user, { ...(old && old.id === id ? old : { id, since: this.#now, isLater: !!old, backup: new Set() }), keys });
+  }
+
+  deleted(user) {
+    this.chainOf(user).deletedAt = this.#now;
   }
 
   /** A visit ends. `listed` has the devices that the node knows, if the device could ask. */
@@ -251,6 +256,13 @@ export class Model {
   mayLackKeys(entry, device) {
     const lacksKeys = ({ isRestored, restoredAt = Infinity }) => isRestored && entry.at < restoredAt + RENEWED_WITHIN;
     return lacksKeys(device) || lacksKeys(entry.device);
+  }
+
+  /** Exception of rule 2. No present chain links to the last one of a deleted account, so a node could have invented it. */
+  mayLackChain({ from, at, chains }, { memory }) {
+    const { id, isLater, deletedAt } = this.chainOf(from);
+    const isSeen = memory.visits.some((visit) => visit >= at && visit <= deletedAt);
+    return !!deletedAt && isLater && chains.get(from) === id && !isSeen;
   }
 
   /** Rule 3. */
