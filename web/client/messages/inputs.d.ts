@@ -25,9 +25,9 @@ export type Input =
   /** The user has read a conversation on this device. */
   | { type: "read"; conv: Conv; seq: number }
   | SavedSettings
-  /** The nodes have dropped messages in this part of the log, which this device has not followed. */
-  | { type: "gap"; conv: Conv; range: Range; title?: string }
-  /** The same for erasures and group changes. `isStart`: the device has begun after them. */
+  /** The nodes have dropped messages in this part of the log, which this device has not followed. `isStart`: it has begun after them. */
+  | { type: "gap"; conv: Conv; range: Range; title?: string; isStart?: boolean }
+  /** The same for erasures and group changes. */
   | { type: "changeGap"; conv: Conv; range: Range; title?: string; isStart?: boolean }
   /** Copies have brought all messages in these parts of the log of an era. */
   | { type: "covered"; conv: Conv; era: number; ranges: Range[] }

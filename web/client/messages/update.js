@@ -153,7 +153,7 @@ export class Update {
     else if (input.type === "read") this.#read(input.conv, input.seq, true);
     else if (input.type === "settings") takeSaved(this.#conversation(input.conv).summary, input);
     else if (input.type === "changeGap") this.#changeGap(input);
-    else if (input.type === "gap") this.#gap(input.conv, input.range, input.title);
+    else if (input.type === "gap") this.#gap(input);
     else if (input.type === "covered") this.#covered(input.conv, input.era, input.ranges);
     else if (input.type === "duties") Object.assign(this.#conversation(input.conv).summary, input.duties);
     else if (input.type === "roles") this.#roles(input.conv, input.roles);
@@ -277,15 +277,15 @@ export class Update {
   #changeGap({ conv, range, title, isStart }) {
     const { summary } = this.#conversation(conv);
     if (isStart) summary.unknownChanges = [range];
-    else if (needsChanges(summary, title)) this.#gap(conv, range, title);
+    else if (needsChanges(summary, title)) this.#gap({ conv, range, title });
   }
 
-  /** @param {Conv} conv @param {Range} range @param {string} [title] */
-  #gap(conv, range, title) {
+  /** @param {Omit<Extract<Input, { type: "gap" }>, "type">} input */
+  #gap({ conv, range, title, isStart }) {
     const { summary } = this.#conversation(conv);
     summary.title ??= title;
     addGaps(summary, this.#data.era, [range]);
-    this.#listForGap(summary);
+    this.#listForGap(summary, !isStart);
   }
 
   /** @param {Conv} conv @param {number} era @param {Range[]} ranges */
@@ -295,11 +295,15 @@ export class Update {
     this.#listForGap(summary);
   }
 
-  /** Lists a conversation of which the user has missed all, at the end. One from before this device stays out. @param {Summary} summary */
-  #listForGap(summary) {
+  /**
+   * Lists a conversation of which the user has missed all, at the end. One from before this device stays out.
+   *
+   * @param {Summary} summary @param {boolean} [isMissed] Whether this device existed during a gap that begins with the log.
+   */
+  #listForGap(summary, isMissed) {
     if (summary.at || !summary.gaps) return;
     const cleared = this.deletions.clearedUpTo(summary.conv, this.#data.era);
-    if (gapsOf(summary, this.#data.era).some(([after, upTo]) => after && upTo > cleared)) summary.at = 1;
+    if (gapsOf(summary, this.#data.era).some(([after, upTo]) => (after || isMissed) && upTo > cleared)) summary.at = 1;
   }
 
   // Messages

@@ -97,7 +97,13 @@ function gapsIn(messages, { after, upTo, isStart, unloaded }, { since, conversat
     // The history of a listed conversation tells its own gap.
     if (isStart && messages.summary(conv).unloaded) return [];
     const older = without(unloaded?.[conv] ?? [], [[missed[1], Infinity]]);
-    return union([missed, ...older]).map((range) => ({ type: /** @type {const} */ ("gap"), conv, title, range }));
+    return union([missed, ...older]).map((range) => ({
+      type: /** @type {const} */ ("gap"),
+      conv,
+      title,
+      range,
+      isStart,
+    }));
   });
   const changed = changes.map(placeOf).filter(({ range }) => range[1] > after);
   return [...gaps, ...changed.map((place) => ({ type: /** @type {const} */ ("changeGap"), ...place, isStart }))];

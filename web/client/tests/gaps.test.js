@@ -197,3 +197,11 @@ test("check marks leave out an expired range", async () => {
   const states = [2, 3, 4, 5].map((seq) => stateOf({ conv: d.conv, from: "ann", seq }, context));
   assert.deepEqual(states, ["read", "sent", "sent", "read"]);
 });
+
+test("a conversation is listed if the device has missed the very first events, but not if they came before it", async () => {
+  for (const isStart of [false, true]) {
+    const { messages, miss } = await device();
+    await miss(0, 60, trimmed(50), isStart);
+    assert.equal(!!messages.summary(conv).at, !isStart);
+  }
+});

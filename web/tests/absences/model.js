@@ -143,7 +143,10 @@ export class Model {
     }
     const [id] = entries;
     const old = this.chainOf(user);
-    this.#chains.set(user, { ...(old && old.id === id ? old : { id, since: this.#now, isLater: !!old, backup: new Set() }), keys });
+    this.#chains.set(user, {
+      ...(old && old.id === id ? old : { id, since: this.#now, isLater: !!old, backup: new Set() }),
+      keys,
+    });
   }
 
   deleted(user) {
