@@ -323,6 +323,7 @@ export class Judge {
     if (!edit || !screen.shows(text) || screen.shows(edit) || device.memory.delivered.has(edit.mid)) return;
     if (!model.mustRepeat(edit, user)) return void this.excuses.grant("expired edit without a source");
     if ([device, edit.device].some((each) => this.#isRelease(each, "expired edit"))) return;
+    if (model.hasLostByRestore(text, device)) return void this.excuses.grant("edit of a text that a restore took");
     fault("edit not repeated", edit.word, `is missing, although ${edit.device.name} has it`);
     this.awaited.add(`${edit.from} ${user} ${edit.conv}`);
   }

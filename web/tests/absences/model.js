@@ -381,4 +381,9 @@ export class Model {
     const isKept = !device.isLost && !device.isRestored && this.#now < at + REACHABLE_FOR;
     return from !== user && isCounted && hasExpired && isSameChain && isKept;
   }
+
+  /** Exception of rule 10. A device ignores the notice about an edit while it lacks the text, which a backup can bring later. */
+  hasLostByRestore({ conv, mid, at }, { isRestored, restoredAt, memory }) {
+    return conv[0] === "g" && isRestored && at < restoredAt && !memory.delivered.has(mid);
+  }
 }
