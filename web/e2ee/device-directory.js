@@ -5,7 +5,15 @@ import { ClusterClock } from "./cluster-clock.js";
 import { limiter } from "./concurrency-limit.js";
 import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { hashOf, random, toHex } from "./encoding.js";
-import { ENDED_MAX, endingOf, firstContactOf, hasPredecessor, withEnd, withServed } from "./ended-chains.js";
+import {
+  ENDED_MAX,
+  endingOf,
+  entriesAfter,
+  firstContactOf,
+  hasPredecessor,
+  withEnd,
+  withServed,
+} from "./ended-chains.js";
 import { SealError } from "./error.js";
 import { step } from "./event-loop-yield.js";
 import { withRemovals } from "./removed-devices.js";
@@ -35,6 +43,7 @@ import { askInBatches } from "./user-batches.js";
  * @property {Record<string, number>} [leaving] Removed keys whose messages can still arrive, with the time at which the removal was seen.
  * @property {Ended} [ended] Earlier chains, while their messages can still arrive.
  * @property {boolean} [isEnded] Whether the account is deleted. The chain then has no active device.
+ * @property {string[]} [lastEntries] Signed entries by which the chain has grown before that, without this device seeing them.
  * @property {boolean} [isStranger] Whether this device has got the chain only after that.
  * @property {string[]} [firsts] First entries of the chains before this one.
  * @property {boolean} [isFork] Whether the chain has the first entry of an earlier one, and may lack a removal of that one.
@@ -316,7 +325,8 @@ export class Directory {
       if (!row) return;
       // A restored cluster can lack a chain, too, but does not name it as ended.
       const isDeleted = !entries.length && valid.some((chain) => chain[0] === before?.chain[0]);
-      if (isDeleted && !row.isEnded) row = { ...row, ...endingOf(row, now), isEnded: true };
+      if (isDeleted && !row.isEnded)
+        row = { ...row, ...endingOf(row, now), isEnded: true, lastEntries: entriesAfter(row.chain, valid) };
       await this.#vault.write(chainRows([await withServed(row, valid)]));
     });
   }
@@ -472,7 +482,7 @@ export const chainRows = (rows) => [
  */
 export function accept(known, user, chain, at) {
   if (!known) return chain.length ? { user, chain, at } : undefined;
-  const { isEnded, isStranger, ...present } = known;
+  const { isEnded, lastEntries, isStranger, ...present } = known;
   if (continues(chain, known.chain)) return { ...present, chain, at, served: undefined };
   // An older state, for example after the loss of a node's disk. Removed devices stay removed.
   if (continues(known.chain, chain)) return { ...known, at, served: chain.length };

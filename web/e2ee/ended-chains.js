@@ -48,6 +48,9 @@ export function endingOf(known, now) {
   return { leaving: leavingWith(known, active, now), ended };
 }
 
+/** Returns the entries by which a served chain continues a known one. @param {readonly string[]} known @param {readonly string[][]} served With checked signatures. */
+export const entriesAfter = (known, served) => served.findLast((chain) => continues(chain, known))?.slice(known.length);
+
 /** Returns the row for the last chain of an unknown user who has deleted the account. @param {string} user @param {string[]} chain @param {{ at: number, now: number }} times @returns {ChainRow} */
 export function firstContactOf(user, chain, { at, now }) {
   const row = {

@@ -27,6 +27,8 @@ export class Absences {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #isListing = false;
+  /** Settles when the last contact is stored. @type {Promise<unknown>} */
+  #recorded = Promise.resolve();
 
   /**
    * @param {Parts} parts
@@ -45,6 +47,7 @@ export class Absences {
 
   /** Returns the groups whose members this device has yet to load after an absence. @returns {Promise<Conv[]>} */
   async unlisted() {
+    await this.#recorded;
     return (await this.#stored())?.unlisted ?? [];
   }
 
@@ -64,7 +67,9 @@ export class Absences {
     clearTimeout(this.#timer);
     if (isConnected(this.#state)) this.#timer = setTimeout(() => this.#contact(false), RECORD_EVERY);
     if (!chat.leader) return;
-    this.#record(hasCaughtUp)
+    const recording = this.#record(hasCaughtUp);
+    this.#recorded = Promise.allSettled([recording]);
+    recording
       .then(() => this.#listGroups())
       .catch((error) => {
         if (!device.isOver) console.warn("rookery: cannot check who has joined during an absence:", error);

@@ -102,5 +102,6 @@ export function isExplainedBy(removal, { at, seen }, present) {
  */
 export function isForeign({ id, key }, row, seen) {
   const addition = `\nadd ${id.slice(id.indexOf("/") + 1)} ed25519:${key}\n`;
-  return !row?.chain.some((entry) => entry.includes(addition)) && seen >= (row?.restartSeen ?? -Infinity) + CHAIN_LAG;
+  const entries = [...(row?.chain ?? []), ...(row?.lastEntries ?? [])];
+  return !entries.some((entry) => entry.includes(addition)) && seen >= (row?.restartSeen ?? -Infinity) + CHAIN_LAG;
 }
