@@ -229,6 +229,8 @@ export class Judge {
     for (const { change, users, whileAway } of screen.warnings) {
       const wasAway = model.changesFor(device.user, conv).some((at) => model.hasMissed(device, at));
       if (change === "reader" && wasAway && (whileAway || this.#isRelease(device, "warning"))) continue;
+      const isUnprovable = change === "keys" && users.every((user) => model.hasUnseenChain(user, device));
+      if (isUnprovable && this.excuses.grant("unseen chain of a deleted account")) continue;
       fault("false warning", `a line "${change}"`, `names ${users}${whileAway ? " with whileAway" : ""}`);
     }
   }
@@ -301,6 +303,7 @@ export class Judge {
     for (const entry of this.#unreadable(view, text).filter((each) => model.isInvited(each, device)))
       if (model.mayLackKeys(entry, device)) this.excuses.grant("keys of a restored profile");
       else if (model.mayLackChain(entry, device)) this.excuses.grant("unseen chain of a deleted account");
+      else if (model.isNewerThanChain(entry, device)) this.excuses.grant("device newer than its sender's chain");
       else fault("invited but unreadable", entry.word, "needs its sender, although the device has kept its keys");
   }
 

@@ -68,6 +68,8 @@ export class Model {
   #byBody = new Map();
   /** Present chain of each user: `id`, `keys` by device id, `since`, `isLater`, `deletedAt`, and `backup` with the words that it surely has. */
   #chains = new Map();
+  /** Time at which each key has entered its chain. */
+  #keysSince = new Map();
   /** First time at which the node has given a message to any device of a user, by user and `mid`. */
   #fetched = new Map();
   /** Last time at which a user has read a conversation, by both. */
@@ -143,6 +145,7 @@ export class Model {
     }
     const [id] = entries;
     const old = this.chainOf(user);
+    for (const key of keys.values()) if (!this.#keysSince.has(key)) this.#keysSince.set(key, this.#now);
     this.#chains.set(user, {
       ...(old && old.id === id ? old : { id, since: this.#now, isLater: !!old, backup: new Set() }),
       keys,
@@ -266,6 +269,18 @@ export class Model {
     const { id, isLater, deletedAt } = this.chainOf(from);
     const isSeen = memory.visits.some((visit) => visit >= at && visit <= deletedAt);
     return !!deletedAt && isLater && chains.get(from) === id && !isSeen;
+  }
+
+  /** Whether a user has started over and deleted the account, both between two visits of a device. */
+  hasUnseenChain(user, device) {
+    const { id, since } = this.chainOf(user);
+    return this.mayLackChain({ from: user, at: since, chains: new Map([[user, id]]) }, device);
+  }
+
+  /** Exception of rule 2. A sender uses the chains of its last visit for an hour. */
+  isNewerThanChain({ at, device: sender, invited }, device) {
+    const isRecent = (time) => time > at - HOUR && time <= at;
+    return isRecent(this.#keysSince.get(invited.get(device))) && sender.memory.visits.some(isRecent);
   }
 
   /** Rule 3. */
