@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { afterContact } from "../reader-watch/rules.js";
+import { entriesAfter } from "../ended-chains.js";
+import { afterContact, isForeign } from "../reader-watch/rules.js";
 
 const DAY = 86_400_000;
 
@@ -30,4 +31,17 @@ test("the members must be loaded within a week after the return", () => {
   const old = { contactAt: 105 * DAY, returnedAt: 100 * DAY, awaitsHole: false, unlisted: ["g:club"] };
   const unlistedOn = (day) => afterContact(old, { now: day * DAY, hasCaughtUp: true }).row.unlisted;
   assert.deepEqual([106, 107].map(unlistedOn), [["g:club"], []]);
+});
+
+test("a key that a deleted account has added during an absence counts, if it continues the known chain", () => {
+  const [first, added, other] = ["phone", "laptop", "tablet"].map((name) => `entry\nadd ${name} ed25519:${name}-key\n`);
+  const isUnknown = (name, served) =>
+    isForeign(
+      { id: `bob/${name}`, key: `${name}-key` },
+      { chain: [first], lastEntries: entriesAfter([first], served) },
+      0,
+    );
+  assert.ok(!isUnknown("laptop", [[first, added], [other]]));
+  assert.ok(isUnknown("tablet", [[first, added], [other]]));
+  assert.ok(isUnknown("laptop", [[other, added]]));
 });
