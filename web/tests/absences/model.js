@@ -393,7 +393,8 @@ export class Model {
     const isCounted = [from, user].every(isMember) && !this.#blocksOf(user, from).length && !this.blocks(from, user);
     const hasExpired = this.#now > at + EXPIRED_AFTER && !this.#hasGot(edit, user);
     const isSameChain = [from, user].every((each) => chains.get(each) === this.chainOf(each).id);
-    const isKept = !device.isLost && !device.isRestored && this.#now < at + REACHABLE_FOR;
+    // A device watches only the changes of its present log.
+    const isKept = !device.isLost && !device.isRestored && !(this.renewedAt > at) && this.#now < at + REACHABLE_FOR;
     return from !== user && isCounted && hasExpired && isSameChain && isKept;
   }
 
