@@ -44,6 +44,10 @@ impl Rules {
     ///
     /// A device that logs in without a position gets no reason `trimmed`, so the numbers decide.
     pub fn delivery_starts(&mut self, epoch: &str, n: u64, now: Duration) {
+        // A renewed log keeps its numbers, and can have dropped events that this device has never seen.
+        if self.log.epoch.as_deref().is_some_and(|old| old != epoch) && n > self.log.n {
+            self.missed_events();
+        }
         let log = &mut self.log;
         if log.epoch.as_deref() != Some(epoch) {
             if log.epoch.is_some() {

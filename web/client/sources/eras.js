@@ -4,6 +4,7 @@
 // names its era: the number of logs that this device has followed before. `n` and `seq` are compared only within an era,
 // and times between eras. A repeated message moves to the new era. A lost one stays in its own.
 
+import { UNBROKEN_LOG } from "../group-readers.js";
 import { isSameEra, sharedBy } from "../model/row.js";
 import { removalOf, unreportedRead } from "../outbox/rows.js";
 import { endedEpochChange } from "../storage/forks.js";
@@ -57,6 +58,7 @@ export async function beginEra(host, { n, epoch, head }, signal) {
     ...numbered.filter(({ mid }) => !mid).map(removalOf),
     // A restored log keeps its numbers, and can have dropped entries that this device has never seen.
     ...holeChanges(data, { after, upTo: n, era: data.era + 1, unloaded }),
+    ...(n > (data.position?.n ?? n) ? [{ table: "self", key: UNBROKEN_LOG }] : []),
     endedEpochChange(data),
     { table: "self", key: "log", row: { era: data.era + 1, head } },
     { table: "self", key: "position", row: { n, epoch } },

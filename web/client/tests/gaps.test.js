@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { UNBROKEN_LOG } from "../group-readers.js";
 import { readErasures } from "../messages/erasures.js";
 import { MessageStore } from "../messages/store.js";
 import { stateOf } from "../model/projection.js";
@@ -83,6 +84,18 @@ test("the dropped history that a new device had not loaded is a gap after a rene
   assert.deepEqual(gaps(conv, 1), [[0, 40]]);
   await applyCoverage(messages, data, { epoch: "e", range: [0, 100], lacking: {} });
   assert.deepEqual(gaps(conv, 1), [[30, 40]]);
+});
+
+test("a new log that begins after the position of the device counts as missed events", async () => {
+  for (const [n, log] of [
+    [100, "unbroken"],
+    [101, undefined],
+  ]) {
+    const { data, messages } = await device();
+    await data.commit([{ table: "self", key: UNBROKEN_LOG, row: "unbroken" }]);
+    await beginEra({ data, messages }, { n, epoch: "f", head: n }, new AbortController().signal);
+    assert.equal(data.tables.self.get(UNBROKEN_LOG), log);
+  }
 });
 
 test("a hole that is still open at a renewal gets its gaps afterwards", async () => {
