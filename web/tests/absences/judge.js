@@ -328,7 +328,7 @@ export class Judge {
     if ([device, edit.device].some((each) => this.#isRelease(each, "expired edit"))) return;
     if (model.hasLostByRestore(text, device)) return void this.excuses.grant("edit of a text that a restore took");
     fault("edit not repeated", edit.word, `is missing, although ${edit.device.name} has it`);
-    this.awaited.add(`${edit.from} ${user} ${edit.conv}`);
+    this.awaited.add(`${edit.from} ${user} ${edit.conv} ${edit.device.name}`);
   }
 
   #checkSources(view, text) {

@@ -100,12 +100,13 @@ async function take(family, step) {
  */
 async function greet(family, { awaited }) {
   const greetings = [...awaited].map((line) => {
-    const [user, other, conv] = line.split(" ");
+    const [user, other, conv, name = ""] = line.split(" ");
     const isShared = conv[0] === "g" && [user, other].every((each) => isOpenFor(family, each, conv));
-    return `${user} ${isShared ? conv : `u:${other}`}`;
+    return `${user} ${isShared ? conv : `u:${other}`} ${name}`;
   });
-  for (const [user, conv] of [...new Set(greetings)].map((line) => line.split(" "))) {
-    const [device] = family.devicesOf(user);
+  for (const [user, conv, name] of [...new Set(greetings)].map((line) => line.split(" "))) {
+    // An edit waits for a message on the device that has made it.
+    const device = family.devicesOf(user).find((each) => each.name === name) ?? family.devicesOf(user)[0];
     await write({ family, user, device, tab: device.tabs[0], conv });
   }
 }
