@@ -68,7 +68,7 @@ export class Model {
   #byBody = new Map();
   /** Present chain of each user: `id`, `keys` by device id, `since`, `isLater`, `deletedAt`, and `backup` with the words that it surely has. */
   #chains = new Map();
-  /** Time at which each key has entered its chain. */
+  /** Time at which each key has last entered a chain. */
   #keysSince = new Map();
   /** First time at which the node has given a message to any device of a user, by user and `mid`. */
   #fetched = new Map();
@@ -145,7 +145,7 @@ export class Model {
     }
     const [id] = entries;
     const old = this.chainOf(user);
-    for (const key of keys.values()) if (!this.#keysSince.has(key)) this.#keysSince.set(key, this.#now);
+    for (const [device, key] of keys) if (old?.keys.get(device) !== key) this.#keysSince.set(key, this.#now);
     this.#chains.set(user, {
       ...(old && old.id === id ? old : { id, since: this.#now, isLater: !!old, backup: new Set() }),
       keys,
