@@ -2,7 +2,7 @@
 //
 // The encryption imports no other inner module, which ESLint checks. It reaches stored messages only by `messagesOf`.
 
-export { UNBROKEN_LOG, readersKey } from "./group-readers.js";
+export { readersKey } from "./group-readers.js";
 export { Nodes, Refusal, offline } from "./http.js";
 export { live } from "./live.js";
 export { gzip, pack, unpack } from "./media/compression.js";
@@ -39,7 +39,7 @@ export {
 } from "./model/row.js";
 export { TIMER, readTimer } from "./model/timer.js";
 export { ProxyWatch } from "./answers.js";
-export { applyCoverage, coverageOf, holesOf, isNewGap, lastHoleOf } from "./sources/holes.js";
+export { UNBROKEN_LOG, applyCoverage, coverageOf, holesOf, isNewGap, lastHoleOf } from "./sources/holes.js";
 export { frozenError } from "./storage/freeze.js";
 export { indexedDbStore } from "./storage/indexed-db.js";
 export { memoryStore } from "./storage/memory-store.js";

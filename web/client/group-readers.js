@@ -1,11 +1,10 @@
 // Group readers: the users who have the keys of a group, as the encryption stores them for the list of members.
 
+import { UNBROKEN_LOG } from "./sources/holes.js";
+
 /** @import { Group } from "./rookery.js" */
 /** @import { Data } from "./storage/data.js" */
 /** Users by stream. The row ends with its era and with its value of `UNBROKEN_LOG`. @typedef {{ era: number, log: string, streams: Record<string, string[]> }} ReadersRow */
-
-/** Key in the table `self` of a value that is deleted when this device has missed events. */
-export const UNBROKEN_LOG = "unbrokenLog";
 
 /** Key of the row in the table `self`. @param {string} conv */
 export const readersKey = (conv) => `readers ${conv}`;

@@ -4,11 +4,10 @@
 // names its era: the number of logs that this device has followed before. `n` and `seq` are compared only within an era,
 // and times between eras. A repeated message moves to the new era. A lost one stays in its own.
 
-import { UNBROKEN_LOG } from "../group-readers.js";
 import { isSameEra, sharedBy } from "../model/row.js";
 import { removalOf, unreportedRead } from "../outbox/rows.js";
 import { endedEpochChange } from "../storage/forks.js";
-import { holeChanges, holesOf } from "./holes.js";
+import { UNBROKEN_LOG, holeChanges, holesOf } from "./holes.js";
 
 /** @import { Position } from "../rookery.js" */
 /** @import { Input } from "../messages/inputs.js" */

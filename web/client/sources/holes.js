@@ -34,6 +34,8 @@ import { forkChanges, sharedUpTo } from "../storage/forks.js";
 
 /** Key in the table `self`. */
 const HOLES = "holes";
+/** Key in the table `self` of a value that is deleted when this device has missed events. */
+export const UNBROKEN_LOG = "unbrokenLog";
 
 /** @param {Pick<Data, "tables">} data @returns {Holes} */
 export const holesOf = ({ tables }) => tables.self.get(HOLES) ?? { open: [] };

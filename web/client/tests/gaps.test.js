@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UNBROKEN_LOG } from "../group-readers.js";
 import { readErasures } from "../messages/erasures.js";
 import { MessageStore } from "../messages/store.js";
 import { stateOf } from "../model/projection.js";
@@ -10,7 +9,7 @@ import { includes, union, without } from "../model/ranges.js";
 import { memoryStore } from "../rookery.js";
 import { beginEra } from "../sources/eras.js";
 import { storeEvents } from "../sources/event-log.js";
-import { applyCoverage, coverageOf, holeChanges, locateHoles } from "../sources/holes.js";
+import { UNBROKEN_LOG, applyCoverage, coverageOf, holeChanges, locateHoles } from "../sources/holes.js";
 import { Data } from "../storage/data.js";
 import { GapLines } from "../views/gap-lines.js";
 
