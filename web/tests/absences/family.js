@@ -28,7 +28,9 @@ const STAY = [2_100, 3_100, 3_100];
 const PATIENCE = [50, 200, 1_000, 3_000, 10_000];
 
 const isSettled = (tab) => tab.isLive && tab.keys !== "starting";
-const isSignedOut = (tab) => tab.chat.link.value.state === "signed-out";
+/** A tab whose storage is only slow starts by itself. A login would make it another device. */
+const isSignedOut = ({ chat: { link } }) =>
+  link.value.state === "signed-out" && link.value.refusal?.reasonCode !== "no_storage";
 
 /** Device with a past. */
 class Profile extends Device {
