@@ -103,6 +103,9 @@
 //! They write only the changed sections of a head (`mailbox/checkpoint/sectioned_head.rs`).
 //! Mailboxes record dropped erasures and group changes (`features/gaps/mod.rs`).
 //! A user's mailbox records its earlier epochs (`features/forks.rs`).
+//! Admins can keep timers, pins and calls for themselves, and a group's link can end and create accounts
+//! (`features/groups/access.rs`, `features/groups/link_terms.rs`). Both changes are entries.
+//! Receipts name the messages from before all other members (`features/groups/receipts.rs`).
 //!
 //! # Adding a level
 //!

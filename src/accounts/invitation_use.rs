@@ -5,6 +5,9 @@
 //! 3. Inviter and newcomer become contacts, and the groups add the newcomer.
 //! 4. The inviter's mailbox marks the use as complete.
 //!
+//! The link of a group can stand in for an invitation. Its group then counts the use, and nobody
+//! becomes a contact.
+//!
 //! Promises  an invitation creates at most as many accounts as it has uses.
 //! Fails by  leaving a use reserved. A repeated request continues it. A request that finds no free
 //!           use completes the reservations with an account, and releases the overdue others.
@@ -17,7 +20,8 @@ use actors::message::invitation::{Call, Invitation, Stage, Use};
 use actors::message::sign_in::{Account, Credential, Refused};
 use actors::message::{Refusal, group, sign_in, standing};
 use actors::packet::{
-    AcceptContact, ChangeGroup, ChangeSignIn, FindInvitation, GetCredentials, GetGroup, Question,
+    AcceptContact, ChangeGroup, ChangeSignIn, FindInvitation, GetCredentials, GetGroup, GroupClaim,
+    Question, ReserveForGroup,
 };
 use futures_util::future::BoxFuture;
 
@@ -35,6 +39,8 @@ pub(crate) struct FoundInvitation<'a> {
     accounts: &'a Accounts,
     pub(crate) owner: UserId,
     pub(crate) invitation: Invitation,
+    /// Group whose link this is. The invitation then only describes that link, and has no uses.
+    link_of: Option<GroupId>,
 }
 
 impl<'a> FoundInvitation<'a> {
@@ -46,7 +52,33 @@ impl<'a> FoundInvitation<'a> {
     ) -> Result<Self, Refusal> {
         let invitation = accounts.ask(&owner, FindInvitation { hash }).await?;
         audit::about_invitation(invitation.id());
-        Ok(Self { accounts, owner, invitation })
+        Ok(Self { accounts, owner, invitation, link_of: None })
+    }
+
+    /// Finds the link of a group, if it creates accounts. It may have expired.
+    pub(crate) async fn of_group_link(
+        accounts: &'a Accounts,
+        group: GroupId,
+        hash: LinkHash,
+    ) -> Result<Self, Refusal> {
+        let (title, link) = match accounts.find_group_link(&group, hash).await {
+            Err(Refusal::Upgrading) => Err(Refusal::NotFound),
+            found => found,
+        }?;
+        let inviter = accounts.link_inviter(&link).await?.zip(link.expires_at);
+        let (owner, expires_at) = inviter.ok_or(Refused::UnknownLink)?;
+        let invitation = Invitation {
+            hash,
+            note: None,
+            groups: vec![(group.clone(), title)],
+            uses_max: 1,
+            uses: Vec::new(),
+            created_at: accounts.backend.now(),
+            expires_at,
+            is_revoked: false,
+        };
+        audit::about_invitation(invitation.id());
+        Ok(Self { accounts, owner, invitation, link_of: Some(group) })
     }
 
     /// Checks that the invitation is open.
@@ -57,16 +89,53 @@ impl<'a> FoundInvitation<'a> {
     /// Lets an existing account join the groups. Returns those that have the user as a member.
     pub(crate) async fn accept(&self, user: &UserId) -> Result<Vec<(GroupId, Box<str>)>, Refusal> {
         let joined = self.groups_with(user).await?;
-        let needs_use = match self.invitation.stage_of(user) {
-            Some(stage) => stage != Stage::Complete,
-            None => self.check().map(|()| joined.len() < self.invitation.groups.len())?,
-        };
-        if !needs_use {
-            return Ok(joined);
+        let has_all = joined.len() == self.invitation.groups.len();
+        let has_expired = self.accounts.backend.now() >= self.invitation.expires_at;
+        match self.invitation.stage_of(user) {
+            Some(Stage::Complete) if has_all || has_expired => return Ok(joined),
+            Some(Stage::Complete) => self.enter_again(user).await?,
+            None if self.check().map(|()| has_all)? => return Ok(joined),
+            _ if self.link_of.is_some() => self.complete(user).await?,
+            _ => {
+                self.take(user, Stage::Accepted).await?;
+                self.complete(user).await?;
+            }
         }
-        self.take(user, Stage::Accepted).await?;
-        self.complete(user).await?;
         self.groups_with(user).await
+    }
+
+    /// Lets a user return who has left. This user pays for it, because it can be repeated without end.
+    async fn enter_again(&self, user: &UserId) -> Result<(), Refusal> {
+        let Invitation { groups, created_at, hash, .. } = &self.invitation;
+        for (group, title) in groups {
+            if self.owner.is_user() && !self.is_admin_in(group).await? {
+                continue;
+            }
+            let claim = GroupClaim::new(group, &group::Call::Join(*hash)).into();
+            self.accounts.ask(user, ReserveForGroup { claim }).await?;
+            let call = group::Call::Enter { title: title.clone(), invited_at: *created_at };
+            let enter = ChangeGroup { by: user.clone(), call: call.into() };
+            skip_if_final(self.accounts.ask(group, enter).await)?;
+        }
+        Ok(())
+    }
+
+    async fn is_admin_in(&self, group: &GroupId) -> Result<bool, Refusal> {
+        match self.accounts.ask(group, GetGroup { by: self.owner.clone() }).await {
+            Err(Refusal::NotFound | Refusal::NotAMember) => Ok(false),
+            found => Ok(found?.1.members.contains(&(self.owner.clone(), true))),
+        }
+    }
+
+    /// Returns whether a user has a use, or an account that this link has created.
+    pub(crate) async fn is_used_by(&self, user: &UserId) -> bool {
+        match self.link_of {
+            Some(_) => {
+                let account = self.accounts.ask(user, GetCredentials).await;
+                account.is_ok_and(|account| self.has_created(&account))
+            }
+            None => self.invitation.stage_of(user).is_some(),
+        }
     }
 
     /// Records the inviter in an account that this invitation has created.
@@ -87,7 +156,22 @@ impl<'a> FoundInvitation<'a> {
     pub(super) async fn reserve(&self, user: &UserId) -> Result<Timestamp, Refusal> {
         self.check()?;
         let until = self.accounts.backend.now().after(CREATE_WITHIN);
-        self.take(user, Stage::Reserved(until)).await.map(|()| until)
+        match &self.link_of {
+            Some(group) => self.ask_group(group, user, group::Call::AdmitAccount).await?,
+            None => self.take(user, Stage::Reserved(until)).await?,
+        }
+        Ok(until)
+    }
+
+    /// Sends a command about the link to its group.
+    async fn ask_group(
+        &self,
+        group: &GroupId,
+        user: &UserId,
+        call: fn(LinkHash) -> group::Call,
+    ) -> Result<(), Refusal> {
+        let call = call(self.invitation.hash).into();
+        self.accounts.ask(group, ChangeGroup { by: user.clone(), call }).await
     }
 
     /// Takes a use for a user, or keeps the one that the user has.
@@ -104,6 +188,9 @@ impl<'a> FoundInvitation<'a> {
 
     /// Adds a user with an account and a use to contacts and groups, and completes the use.
     pub(super) async fn complete(&self, user: &UserId) -> Result<(), Refusal> {
+        if let Some(group) = &self.link_of {
+            return skip_if_final(self.ask_group(group, user, group::Call::Join).await);
+        }
         if self.owner.is_user() {
             for (owner, other) in [(user, &self.owner), (&self.owner, user)] {
                 skip_if_final(
@@ -207,7 +294,13 @@ pub(super) fn skip_if_final<T>(step: Result<T, Refusal>) -> Result<(), Refusal> 
 
 impl auth::Invitation for FoundInvitation<'_> {
     fn take_use<'a>(&'a self, name: &'a UserId) -> BoxFuture<'a, Result<(), Refusal>> {
-        Box::pin(async move { self.reserve(name).await.map(drop) })
+        Box::pin(async move {
+            match self.link_of {
+                // A group would count each repetition, so it learns only of the creation.
+                Some(_) => self.check(),
+                None => self.reserve(name).await.map(drop),
+            }
+        })
     }
 
     /// The account names this invitation, so `settle` keeps its use. `accept` completes the use.

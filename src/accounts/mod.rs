@@ -18,6 +18,7 @@ mod bots;
 mod departure;
 mod dormant_devices;
 pub(crate) mod files;
+mod group_link;
 mod invitation_use;
 mod registration;
 mod standing;

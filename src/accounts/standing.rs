@@ -107,7 +107,7 @@ impl Accounts {
         }
     }
 
-    async fn end_link(&self, group: &GroupId, admin: &UserId) -> Result<(), Refusal> {
+    pub(super) async fn end_link(&self, group: &GroupId, admin: &UserId) -> Result<(), Refusal> {
         let end = ChangeGroup { by: admin.clone(), call: Box::new(group::Call::Link(None)) };
         let ended = match self.ask(group, GetGroup { by: admin.clone() }).await {
             Ok((_, _, access)) if access.has_link => self.ask(group, end).await,

@@ -42,7 +42,15 @@ const FEATURES: [(u8, &[&str]); 5] = [
             "renewal after a rollback",
         ],
     ),
-    (6, &["lower disk use for groups", "notices of missed erasures and group changes"]),
+    (
+        6,
+        &[
+            "lower disk use for groups",
+            "notices of missed erasures and group changes",
+            "group links for new accounts",
+            "calls, pins and timers for admins only",
+        ],
+    ),
 ];
 
 /// Level that waits.

@@ -46,6 +46,7 @@ const EVENTS: &[(Method, &str, &str)] = &[
     (Method::DELETE, "/v1/passkeys/{id}", "remove_passkey"),
     (Method::POST, "/v1/invitations", "invite"),
     (Method::DELETE, "/v1/invitations/{id}", "revoke_invitation"),
+    (Method::DELETE, "/v1/groups/{group}/invitations/{id}", "revoke_invitation"),
     (Method::POST, "/v1/invitations/accept", "accept_invitation"),
     (Method::POST, "/v1/bots", "add_bot"),
     (Method::POST, "/v1/bots/{user}/link", "new_bot_link"),

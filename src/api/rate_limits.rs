@@ -61,7 +61,7 @@ const MUTES_PER_MINUTE: u32 = 120;
 const REFUSALS_PER_MINUTE: u32 = 60;
 /// Registrations with invitations of users that an address can make at once. Each new user can
 /// invite, so the uses of the invitations are no limit.
-const INVITED_AT_ONCE: u32 = 100;
+const INVITED_AT_ONCE: u32 = 250;
 /// Time between two such registrations after the first `INVITED_AT_ONCE`.
 const INVITED_EVERY: Duration = Duration::from_secs(60);
 /// Requests for new bots that a user can make at once. The name of a deleted bot stays reserved.

@@ -3,7 +3,7 @@
 use actors::ids::{Conversation, GroupId, UserId};
 use actors::message::Refusal;
 use actors::message::group::Call;
-use actors::packet::{Block, ChangeGroup, GetGroup, GetProgress, ListGroups};
+use actors::packet::{Block, ChangeGroup, DescribeGroup, ListGroups, ListReceipts};
 use actors::router::{Addition, NotAdded};
 use actors::session::{Output, RequestRef};
 
@@ -57,11 +57,11 @@ impl Connection {
             }
             GroupRequest::Info(group) => {
                 let request = start(id, to(&group));
-                self.ask_group(request, &group, GetGroup { by }, now, out);
+                self.ask_group(request, &group, DescribeGroup { by }, now, out);
             }
             GroupRequest::Receipts(group) => {
                 let request = start(id, to(&group));
-                self.ask_group(request, &group, GetProgress { by }, now, out);
+                self.ask_group(request, &group, ListReceipts { by }, now, out);
             }
         }
     }

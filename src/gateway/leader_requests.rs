@@ -40,8 +40,8 @@ relayed! {
     ListDevices: |devices| Body::Devices(devices);
     ListGroups: |groups| Body::Group(GroupBody::List(groups));
     // `Connection::told` adds the members' names.
-    GetGroup: |(id, info, access)| Body::Group(GroupBody::Info(id, info, access, BTreeMap::new()));
-    GetProgress: |members| Body::Group(GroupBody::Receipts(members));
+    DescribeGroup: |details| Body::Group(GroupBody::Info(details.into(), BTreeMap::new()));
+    ListReceipts: |members| Body::Group(GroupBody::Receipts(members));
     GetPresence: |users| Body::Presence(users);
     ListBlocked: |users| Body::People(PeopleBody::Blocked(users));
     GetProfile, SetProfile: |profile| Body::People(PeopleBody::Profile(profile));

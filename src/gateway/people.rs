@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actors::ids::{Conversation, GroupId, UserId};
+use actors::ids::{Conversation, UserId};
 use actors::message::Refusal;
-use actors::message::group::{Access, Info};
+use actors::message::group::Details;
 use actors::message::people::Call;
 use actors::message::privacy::Update;
 use actors::packet::{
@@ -32,7 +32,7 @@ pub(super) enum Lookup {
     /// User to block, who must exist.
     Block(UserId),
     /// Group whose members' display names are requested.
-    Names(GroupId, Box<Info>, Access),
+    Names(Box<Details>),
     /// Newer token of the connection, which must not be revoked.
     Token(Box<Renewal>),
 }
@@ -96,9 +96,10 @@ impl Connection {
         }
         let Some(decode) = self.in_flight.decode_of(request) else { return };
         match decode(answer) {
-            Ok(Body::Group(GroupBody::Info(group, info, access, _))) => {
-                let users = info.members.iter().map(|(user, _)| user.clone()).collect();
-                self.lookups.push((request, Lookup::Names(group, info, access)));
+            Ok(Body::Group(GroupBody::Info(mut details, _))) => {
+                details.access.has_link = details.has_link(now.wall);
+                let users = details.info.members.iter().map(|(user, _)| user.clone()).collect();
+                self.lookups.push((request, Lookup::Names(details)));
                 actions.push(Action::Name(request, users));
             }
             result => self.answer(request, result, now, actions),
@@ -113,8 +114,8 @@ impl Connection {
         now: Now,
         actions: &mut Vec<Action>,
     ) {
-        if let Some(Lookup::Names(group, info, access)) = self.looked_for(request) {
-            let body = Body::Group(GroupBody::Info(group, info, access, names));
+        if let Some(Lookup::Names(details)) = self.looked_for(request) {
+            let body = Body::Group(GroupBody::Info(details, names));
             self.answer(request, Ok(body), now, actions);
         }
     }

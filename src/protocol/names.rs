@@ -40,7 +40,12 @@ pub(crate) const fn post(posters: Posters) -> &'static str {
     }
 }
 
-/// Parses a group's setting `post`.
+/// Returns the field `control` of a group, which is missing for the default.
+pub(crate) fn control(control: Posters) -> Option<&'static str> {
+    (control != Posters::All).then(|| post(control))
+}
+
+/// Parses a group's setting `post` or `control`.
 pub(crate) fn posters(text: &str) -> Option<Posters> {
     [Posters::All, Posters::Admins].into_iter().find(|posters| post(*posters) == text)
 }

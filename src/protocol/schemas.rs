@@ -91,8 +91,8 @@ pub(crate) enum Role {
     Member,
 }
 
-/// Members who can post in a group: `all` members, or only its `admins`. Messages of silent kinds, such
-/// as reactions and votes, are open to all members.
+/// Members who have a permission in a group: `all` members, or only its `admins`. Reactions and votes
+/// are always open to all members.
 #[derive(ToSchema)]
 #[schema(as = GroupPosters, rename_all = "snake_case")]
 pub(crate) enum Posters {

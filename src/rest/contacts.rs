@@ -40,6 +40,11 @@ struct StrangersResponse {
     /// Names of the users, in the order of the request.
     #[schema(value_type = Vec<User>)]
     users: Vec<UserId>,
+    /// Given users who are not contacts of the caller. Only on a server with `auth.all_known`,
+    /// where `users` is empty. Use it for everything that only contacts may get.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Vec<User>, required = false)]
+    non_contacts: Option<Vec<UserId>>,
 }
 
 /// Facts that help to judge a message request.
@@ -82,15 +87,16 @@ pub(super) async fn strangers(
     Caller(caller, _slot): Caller,
 ) -> Result<Response, Problem> {
     let given = users_in(&users.unwrap_or_default())?;
-    if rest.all_known {
-        return Ok(Json(StrangersResponse { users: Vec::new() }).into_response());
-    }
     let users = match rest.accounts.ask(&caller, SelectStrangers { users: given.clone() }).await {
         Err(Refusal::NotFound) => given,
         Err(Refusal::Upgrading) => Vec::new(),
         users => users?,
     };
-    Ok(Json(StrangersResponse { users }).into_response())
+    let response = match rest.all_known {
+        true => StrangersResponse { users: Vec::new(), non_contacts: Some(users) },
+        false => StrangersResponse { users, non_contacts: None },
+    };
+    Ok(Json(response).into_response())
 }
 
 /// Makes a user a contact of the caller, which accepts a message request.

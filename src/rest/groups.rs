@@ -4,15 +4,20 @@
 //! group's shard leader.
 
 mod forms;
+pub(super) mod invitations;
 pub(super) mod links;
 
 use std::sync::Arc;
 
 use actors::ids::{GroupId, UserId};
 use actors::message::Refusal;
-use actors::message::group::{Call, Info, MEMBERS_MAX, TEXT_BYTES_MAX, TITLE_BYTES_MAX};
+use actors::message::group::{
+    Call, Details, Info, MEMBERS_MAX, Receipts, TEXT_BYTES_MAX, TITLE_BYTES_MAX,
+};
 use actors::message::people::is_visible;
-use actors::packet::{ChangeGroup, GetGroup, GetProgress, GroupClaim, ListGroups, ReserveForGroup};
+use actors::packet::{
+    ChangeGroup, DescribeGroup, GroupClaim, ListGroups, ListReceipts, ReserveForGroup,
+};
 use actors::router::{Addition, NotAdded, ProfilePurpose};
 use axum::Json;
 use axum::body::Body;
@@ -122,8 +127,10 @@ pub(super) async fn info(
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
     let group = input::name("group", names::group(&group))?;
-    let found = rest.accounts.ask(&group, GetGroup { by: by.clone() }).await;
-    let (_, info, access) = found.map_err(|refusal| of_group(refusal, &group))?;
+    let found = rest.accounts.ask(&group, DescribeGroup { by: by.clone() }).await;
+    let found = found.map_err(|refusal| of_group(refusal, &group))?;
+    let link = found.has_link(rest.accounts.backend.now());
+    let Details { info, access, control, .. } = found;
     let Info { title, icon, status, members, created_at } = *info;
     let count = members.len();
     let users = members.iter().map(|(user, _)| user.clone()).collect();
@@ -134,14 +141,15 @@ pub(super) async fn info(
     };
     let members = members.into_iter().map(member).collect();
     let (group, created_at) = (group.to_string(), created_at.0);
-    let post = names::post(access.posters);
-    let (link, encrypted) = (access.has_link, access.is_encrypted.then_some(true));
+    let (post, control) = (names::post(access.posters), names::control(control));
+    let encrypted = access.is_encrypted.then_some(true);
     let details = GroupDetails {
         group,
         title,
         icon,
         status,
         post,
+        control,
         link,
         encrypted,
         members,
@@ -154,8 +162,8 @@ pub(super) async fn info(
 /// Returns the delivery and read positions of all group members. Only for members.
 ///
 /// Positions are `seq` numbers of the group's messages. The positions of a new member start at the
-/// `seq` of the event that added the member; they do not mean that the member has read earlier
-/// messages.
+/// `seq` of the event that added the member, which `since` names. They do not mean that the member
+/// has read earlier messages.
 #[utoipa::path(
     get,
     path = "/v1/groups/{group}/receipts",
@@ -175,19 +183,20 @@ pub(super) async fn receipts(
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
     let group = input::name("group", names::group(&group))?;
-    let members = rest.accounts.ask(&group, GetProgress { by }).await;
+    let members = rest.accounts.ask(&group, ListReceipts { by }).await;
     let members = members.map_err(|refusal| of_group(refusal, &group))?;
-    let receipt = |(member, ranges): (actors::message::group::Progress, _)| MemberReceipt {
+    let receipt = |Receipts { progress: member, expired: ranges, since, .. }| MemberReceipt {
         user: member.user.to_string(),
         delivered: member.delivered.0,
         read: member.read.0,
         expired: expired::field(&ranges),
+        since: since.map(|since| since.0),
     };
     let receipts = members.into_iter().map(receipt).collect();
     Ok(Json(GroupReceiptsResponse { receipts }).into_response())
 }
 
-/// Changes the title, icon or status text of a group, or the members who can post. Only for admins.
+/// Changes the title, icon or status text of a group, or the permissions of its members. Only for admins.
 ///
 /// Missing fields keep their value. A repeated request changes nothing.
 #[utoipa::path(
@@ -214,16 +223,14 @@ pub(super) async fn update(
         |name, raw| text(name, raw)?.map(|text| bounded(name, &text, TEXT_BYTES_MAX)).transpose();
     let new_title = text("title", draft.title)?.map(|text| title(&text)).transpose()?;
     let (icon, status) = (bounded_text("icon", draft.icon)?, bounded_text("status", draft.status)?);
-    let unknown = || Problem::field("post", "must be `all` or `admins`");
-    let posters = text("post", draft.post)?.map(|post| names::posters(&post).ok_or_else(unknown));
-    let call = match posters.transpose()? {
-        Some(posters) => Call::Configure { title: new_title, icon, status, posters },
-        None if new_title.is_none() && icon.is_none() && status.is_none() => {
-            let missing = "is missing; send `title`, `icon`, `status` or `post`";
-            return Err(Problem::field("title", missing));
-        }
-        None => Call::Update { title: new_title, icon, status },
+    let permission = |name, raw| {
+        let unknown = || Problem::field(name, "must be `all` or `admins`");
+        text(name, raw)?.map(|value| names::posters(&value).ok_or_else(unknown)).transpose()
     };
+    let (post, control) = (permission("post", draft.post)?, permission("control", draft.control)?);
+    let missing = "is missing; send `title`, `icon`, `status`, `post` or `control`";
+    let call = Call::update([new_title, icon, status], post, control)
+        .ok_or_else(|| Problem::field("title", missing))?;
     ask(&rest, &group, by, call).await
 }
 

@@ -30,8 +30,9 @@ use crate::api::{Code, Problem, input};
 use crate::audit;
 use crate::config::Inviters;
 use crate::protocol::{group_links, names};
-use forms::{CreateInvitationRequest, InvitationPreview, Inviter, NewInvitation};
+use forms::{CreateInvitationRequest, InvitationPreview, NewInvitation};
 
+pub(super) use forms::Inviter;
 pub use forms::{InvitationList, InvitationState, InvitationSummary, InvitedGroup};
 
 /// Length of the id of an operators' group. Users' groups have 22 characters, so no user can create
@@ -126,7 +127,8 @@ pub(super) async fn preview(
 
 /// Joins the groups of an invitation with an existing account.
 ///
-/// Takes a use only if the caller lacks one of the groups. Also completes a registration that was
+/// Takes a use only if the caller lacks one of the groups. A user who has left can return until the
+/// invitation expires, without another use. Also completes a registration that was
 /// interrupted. The request can be repeated, and fails like the preview.
 #[utoipa::path(
     post,
@@ -164,6 +166,19 @@ pub(super) async fn find<'a>(
         return Err(refused(Refused::UnknownLink.into()));
     }
     FoundInvitation::find(&rest.accounts, owner, hash).await.map_err(refused)
+}
+
+/// Like `find`, for a registration. The link of a group can permit one, too.
+pub(super) async fn find_for_registration<'a>(
+    rest: &'a Rest,
+    secret: &str,
+) -> Result<FoundInvitation<'a>, Problem> {
+    // The invitation of a user begins with the user's name and a dot, which looks like a group's id.
+    let may_be_link = rest.inviters == Inviters::Users && !secret.contains('.');
+    let link = group_links::read(secret.trim()).filter(|_| may_be_link);
+    let Some((group, hash)) = link else { return find(rest, "invitation", secret).await };
+    let found = FoundInvitation::of_group_link(&rest.accounts, group, hash).await;
+    found.map_err(links::refused("invitation"))
 }
 
 async fn create_for(
@@ -218,7 +233,11 @@ pub(super) async fn summaries(
     Ok(stored.iter().map(|one| InvitationSummary::of(one, rest.accounts.backend.now())).collect())
 }
 
-async fn revoke_for(rest: &Rest, owner: &UserId, id: &str) -> Result<StatusCode, Problem> {
+pub(super) async fn revoke_for(
+    rest: &Rest,
+    owner: &UserId,
+    id: &str,
+) -> Result<StatusCode, Problem> {
     let detail = "no such invitation; take its id from the list of invitations";
     let unknown = || Problem::new(Code::NotFound, detail).of("id");
     let id = InvitationId::parse(id).ok_or_else(unknown)?;
@@ -239,11 +258,7 @@ async fn describe(
     found: &FoundInvitation<'_>,
     groups: &[(GroupId, Box<str>)],
 ) -> Result<Json<InvitationPreview>, Problem> {
-    let (owner, mut by) = (&found.owner, None);
-    if owner.is_user() {
-        let profile = rest.accounts.ask(owner, GetProfile { by: owner.clone() }).await?;
-        by = Some(Inviter { user: owner.to_string(), name: profile.name.map(String::from) });
-    }
+    let by = if found.owner.is_user() { Some(inviter(rest, &found.owner).await?) } else { None };
     Ok(Json(InvitationPreview {
         id: found.invitation.id().to_string(),
         by,
@@ -251,6 +266,11 @@ async fn describe(
         uses: found.invitation.uses_max,
         expires_at: found.invitation.expires_at.0,
     }))
+}
+
+pub(super) async fn inviter(rest: &Rest, user: &UserId) -> Result<Inviter, Refusal> {
+    let profile = rest.accounts.ask(user, GetProfile { by: user.clone() }).await?;
+    Ok(Inviter { user: user.to_string(), name: profile.name.map(String::from) })
 }
 
 /// Returns id and title of a group, if the user is one of its admins.

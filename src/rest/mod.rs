@@ -239,6 +239,8 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(groups::leave))
         .routes(routes!(groups::links::join))
         .routes(routes!(groups::links::preview))
+        .routes(routes!(groups::invitations::list))
+        .routes(routes!(groups::invitations::revoke))
         .routes(routes!(groups::links::create, groups::links::end))
         .routes(routes!(groups::add))
         .routes(routes!(groups::set_role, groups::remove))

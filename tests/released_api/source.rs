@@ -305,6 +305,7 @@ fn expand(name: &str, arguments: &[&str]) -> String {
         "questions" => {
             enumeration("Question", ":") + &arguments.windows(4).map(export).collect::<String>()
         }
+        "views" => rows.iter().map(|row| export(&[&["=>"], &row[..3]].concat())).collect(),
         "requests" => rows.iter().map(request).collect(),
         _ => String::new(),
     }

@@ -238,10 +238,14 @@ export type GroupChange = {
   by: UserId;
   /** Always `"updated"`. */
   change: "updated";
+  /** Members who can set timers, pin messages and start calls. */
+  control?: GroupPosters;
   /** Conversation of the group: `g:<group>`. */
   conv: ConversationId;
   /** New icon of the group. Empty if the icon was removed. */
   icon?: string;
+  /** `true` if the group's link was turned on or replaced, `false` if it was turned off. */
+  link?: boolean;
   /** Members who can post. */
   post?: GroupPosters;
   /** Number of the change in the order of the group, which also counts messages. */
@@ -308,6 +312,8 @@ export type GroupChange = {
 
 /** Group with its members. */
 export type GroupDetails = {
+  /** `admins` if only admins can set timers, pin messages and start calls. Missing otherwise. `"post":"admins"` implies it. */
+  control?: GroupPosters;
   /** Number of members. */
   count: number;
   /** Creation time of the group, in milliseconds since the Unix epoch. */
@@ -367,7 +373,7 @@ export type GroupMembersRequest = {
   users: UserId[];
 };
 
-/** Members who can post in a group: `all` members, or only its `admins`. Messages of silent kinds, such as reactions and votes, are open to all members. */
+/** Members who have a permission in a group: `all` members, or only its `admins`. Reactions and votes are always open to all members. */
 export type GroupPosters = "all" | "admins";
 
 /** Group whose delivery and read positions are requested. */
@@ -447,6 +453,8 @@ export type MemberReceipt = {
   expired?: ExpiredRange[];
   /** Highest `seq` such that the member has read all messages up to and including it. */
   read: number;
+  /** `seq` of the event that added the member, who has got no earlier message. Missing below level 6. */
+  since?: number;
   /** User name of the member. */
   user: UserId;
 };
@@ -745,8 +753,10 @@ export type TypingStatus = {
   on: boolean;
 };
 
-/** New values for a group. At least one of `title`, `icon`, `status` and `post` is required; missing fields keep their value. */
+/** New values for a group. At least one of `title`, `icon`, `status`, `post` and `control` is required; missing fields keep their value. */
 export type UpdateGroupRequest = {
+  /** Members who can set timers, pin messages and start calls. */
+  control?: GroupPosters | null;
   /** Id of the group. */
   group: GroupId;
   /** New icon, for example the address of a picture: at most 1,024 bytes. An empty string removes the icon. */
@@ -1043,6 +1053,12 @@ export type CreateBotRequest = {
   user: UserId;
 };
 
+/** Validity of a new link. */
+export type CreateGroupLinkRequest = {
+  /** Number of days for which the link works, 1 to 90. Such a link also creates accounts, if the caller may invite. Without this field, the link has no end and admits only existing accounts. */
+  days?: number | null;
+};
+
 /** Title, members and `cid` of a new group. */
 export type HttpCreateGroupRequest = {
   /** Id that makes a retry safe. Required, unless the request has an `Idempotency-Key` header. */
@@ -1277,12 +1293,45 @@ export type Fork = {
   n: number;
 };
 
+/** Open invitation that leads into a group. */
+export type GroupInvitation = {
+  /** Admin who has created the invitation. */
+  by: UserId;
+  /** End of the validity, in milliseconds since the Unix epoch. */
+  expires_at: number;
+  /** Id of the invitation. */
+  id: string;
+  /** Number of further people who can use the invitation. Its earlier users can return by it. */
+  uses_left: number;
+};
+
+/** Group to which a link leads. */
+export type GroupLinkPreview = InvitedGroup & GroupLinkState;
+
 /** Link by which users can join a group. */
 export type HttpGroupLinkResponse = {
   /** Secret of the link. Everyone who knows it can join. */
   secret: string;
   /** Address with the secret, to share with other people. Missing if the operator has configured no address for links. */
   url?: string;
+};
+
+/** State of a group's link. */
+export type GroupLinkState = {
+  /** Admin who has created the link. Missing if the link has no end. */
+  by?: Inviter;
+  /** `true` if the secret also works as the `invitation` of a registration. Missing otherwise. */
+  creates_accounts?: boolean;
+  /** End of the validity, in milliseconds since the Unix epoch. Missing if the link has none. */
+  expires_at?: number;
+};
+
+/** All ways by which people can join a group without an admin. */
+export type GroupLinksResponse = {
+  /** Open invitations of the group's admins that lead into the group. */
+  invitations: GroupInvitation[];
+  /** Link of the group. Missing if it is off or has expired. */
+  link?: GroupLinkState;
 };
 
 /** Result of a health check. */
@@ -1968,6 +2017,8 @@ export type StoredFile = {
 
 /** Users whose messages to the caller are message requests. */
 export type StrangersResponse = {
+  /** Given users who are not contacts of the caller. Only on a server with `auth.all_known`, where `users` is empty. Use it for everything that only contacts may get. */
+  non_contacts?: UserId[];
   /** Names of the users, in the order of the request. */
   users: UserId[];
 };
@@ -2042,6 +2093,8 @@ export type UpdateDirectorySettingRequest = {
 
 /** New values for a group. At least one field is required; missing fields keep their value. */
 export type HttpUpdateGroupRequest = {
+  /** Members who can set timers, pin messages and start calls: `all` or `admins`. */
+  control?: GroupPosters | null;
   /** New icon, for example the address of a picture: at most 1,024 bytes. An empty string removes the icon. */
   icon?: string | null;
   /** Members who can post: `all` or `admins`. */
@@ -2366,17 +2419,24 @@ export interface Calls {
   /** Joins a group by the secret of its link. */
   "POST /v1/groups/join": { given: JoinGroupRequest; ok: CreateGroupResponse };
   /** Returns the group of a link, without joining it. */
-  "POST /v1/groups/preview": { given: JoinGroupRequest; ok: InvitedGroup };
+  "POST /v1/groups/preview": { given: JoinGroupRequest; ok: GroupLinkPreview };
   /** Returns a group and its members. Only for members. */
   "GET /v1/groups/{group}": { given: {
     /** Id of the group. */
     group: GroupId;
   }; ok: GroupDetails };
-  /** Changes the title, icon or status text of a group, or the members who can post. Only for admins. */
+  /** Changes the title, icon or status text of a group, or the permissions of its members. Only for admins. */
   "PATCH /v1/groups/{group}": { given: {
     /** Id of the group. */
     group: GroupId;
   } & HttpUpdateGroupRequest; ok: EmptyResponse };
+  /** Revokes an open invitation that leads into a group, whichever admin has created it. Only for admins. */
+  "DELETE /v1/groups/{group}/invitations/{id}": { given: {
+    /** Id of the group. */
+    group: GroupId;
+    /** Id of the invitation. */
+    id: string;
+  }; ok: void };
   /** Removes the caller from a group. */
   "POST /v1/groups/{group}/leave": { given: {
     /** Id of the group. */
@@ -2391,7 +2451,12 @@ export interface Calls {
   "POST /v1/groups/{group}/link": { given: {
     /** Id of the group. */
     group: GroupId;
-  }; ok: HttpGroupLinkResponse };
+  } & CreateGroupLinkRequest; ok: HttpGroupLinkResponse };
+  /** Describes the link of a group, and the open invitations that lead into it. Only for admins. */
+  "GET /v1/groups/{group}/links": { given: {
+    /** Id of the group. */
+    group: GroupId;
+  }; ok: GroupLinksResponse };
   /** Adds users to a group. Only for admins. */
   "POST /v1/groups/{group}/members": { given: {
     /** Id of the group. */

@@ -93,7 +93,10 @@ export function generate(asyncapi, openapi) {
         "  ",
       );
       const body = call.requestBody?.content["application/json"]?.schema;
-      const all = [given === "{}" ? "" : given, body ? type(body, named) : ""].filter(Boolean).join(" & ") || "{}";
+      // A call with parameters needs an object, even if its body is optional. The released type of a bot's link also takes null.
+      const needsObject = given !== "{}" && path !== "/v1/bots/{user}/link";
+      const fields = body ? type(body, named).replace(/ \| null$/, (end) => (needsObject ? "" : end)) : "";
+      const all = [given === "{}" ? "" : given, fields].filter(Boolean).join(" & ") || "{}";
       const answer = (call.responses[200] ?? call.responses[201])?.content?.["application/json"]?.schema;
       return `${comment(call.summary, "  ")}  "${method.toUpperCase()} ${path}": { given: ${all}; ok: ${answer ? type(answer, named) : "void"} };\n`;
     }),

@@ -58,7 +58,7 @@ impl Mailbox {
     ) {
         if let (Some(group), Notice::Member(access)) = (&mut self.group, notice) {
             group.mark_bot(by, access);
-            self.send_group_receipts(effects);
+            self.send_group_receipts(now, effects);
         } else {
             self.features.follow_owner(by, notice, now, effects);
         }

@@ -468,6 +468,7 @@ fn digest_with(mailbox: &Mailbox, paged_rows: impl FnOnce(&mut Vec<u8>)) -> u64 
     let group_access = group_access(mailbox);
     if group_access != AccessRules::default() {
         codec::append(&mut bytes, &group_access);
+        group_access.parts_of_level_6().iter().for_each(|parts| codec::append(&mut bytes, parts));
     }
     mailbox.features.digest(&mut bytes);
     mailbox.features.devices.attachments().iter().for_each(|term| codec::append(&mut bytes, term));

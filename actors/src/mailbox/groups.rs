@@ -8,10 +8,10 @@ pub(super) use memberships::{Membership, Memberships, adds_user};
 
 use super::dedup_ledger::{Ledger, Row};
 use super::rules::{Effect, Fanout, Mailbox, Now};
-use crate::features::groups::{BLOCKED_RECEIPTS_LEVEL, Group, Watermarks};
+use crate::features::groups::{BLOCKED_RECEIPTS_LEVEL, DueReceipt, Group, Watermarks};
 use crate::ids::{Cid, Conversation, GroupId, MessageId, Number, Seq, UserId};
 use crate::message::bots::LEVEL as BOTS_LEVEL;
-use crate::message::group::{Call, News};
+use crate::message::group::{CONTROL_LEVEL, Call, News};
 use crate::message::{
     Accepted, CidUse, Entry, EntryKind, ErasureTarget, REFERENCES_MAX, Refusal,
     SILENT_REFERENCES_LEVEL, Send, privacy,
@@ -166,7 +166,10 @@ impl Mailbox {
         let at = now.time_after(self.log.newest_at());
         let n = self.log.head().next();
         let seq = Seq(n.0);
-        let (from, content) = (send.from, send.content);
+        let (from, mut content) = (send.from, send.content);
+        if now.level >= CONTROL_LEVEL && !held.may_call(&from) {
+            content = content.without_urgency();
+        }
         if now.level >= BLOCKED_RECEIPTS_LEVEL {
             held.record_blocked_message(&from, seq);
         }
@@ -196,7 +199,11 @@ impl Mailbox {
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
         match (&mut self.group, call) {
-            (Some(group), Call::Link(link)) => return group.set_link(by, *link),
+            (Some(_), Call::Link(_) | Call::OpenLink { .. }) => {
+                return self.change_link(by, call, now, effects);
+            }
+            (Some(group), Call::AdmitAccount(hash)) => return group.admit_account(*hash, now.wall),
+            (Some(group), Call::Join(hash)) => group.check_link_end(*hash, now.wall)?,
             (Some(group), Call::Expel) => group.record_expulsion(by, now.wall),
             (Some(group), Call::Close) => group.end_link(),
             _ => {}
@@ -224,7 +231,29 @@ impl Mailbox {
             self.change(by, news, now, effects);
         }
         if !is_addition || now.level < BOTS_LEVEL {
-            self.send_group_receipts(effects);
+            self.send_group_receipts(now, effects);
+        }
+        Ok(())
+    }
+
+    /// Replaces or ends the link. From level 6 on, the members get an entry about that.
+    fn change_link(
+        &mut self,
+        by: &UserId,
+        call: &Call,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) -> Result<(), Refusal> {
+        let group = self.group.as_mut().ok_or(Refusal::NotFound)?;
+        let before = group.link();
+        match *call {
+            Call::OpenLink { hash, expires_at } => group.open_link(by, hash, expires_at)?,
+            Call::Link(link) => group.set_link(by, link)?,
+            _ => {}
+        }
+        let link = group.link();
+        if link != before && now.level >= CONTROL_LEVEL {
+            self.change(by.clone(), News::Link(link.is_some()), now, effects);
         }
         Ok(())
     }
@@ -286,18 +315,20 @@ impl Mailbox {
             group.record_earlier_messages(by, &|after, to| senders(&self.ledger, after, to));
         }
         if group.advance_member(by, had, head) || has_new_list {
-            self.send_group_receipts(effects);
+            self.send_group_receipts(now, effects);
         }
     }
 
     /// Sends the receipts that are due after a change of the members or of their progress.
-    pub(super) fn send_group_receipts(&mut self, effects: &mut Vec<Effect>) {
+    pub(super) fn send_group_receipts(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let (Some(held), Some(group)) = (&mut self.group, self.features.owner.group()) else {
             return;
         };
         let posts = |after, to| senders(&self.ledger, after, to);
-        for (to, Watermarks { delivered, read }) in held.due_receipts(&posts) {
-            let (group, expired) = (group.clone(), held.due_expired(&to, delivered));
+        for DueReceipt { to, marks, unaddressed } in held.sweep_receipts(&posts) {
+            let Watermarks { delivered, read } = marks;
+            let (group, mut expired) = (group.clone(), held.due_expired(&to, delivered));
+            expired.extend(unaddressed.filter(|_| now.level >= CONTROL_LEVEL));
             let what = match expired.is_empty() {
                 true => EnvelopeKind::Ticks { group, delivered, read },
                 false => EnvelopeKind::TicksWithExpired { group, delivered, read, expired },

@@ -169,6 +169,9 @@ impl Mailbox {
     pub(crate) fn renew(&mut self, epoch: Epoch, restored: Timestamp) {
         self.epoch = epoch;
         self.features.renew(restored);
+        if let Some(group) = &mut self.group {
+            group.end_registrations();
+        }
     }
 
     /// Applies a change. `shards` is the number of shards of the cluster.

@@ -152,8 +152,12 @@ impl Content {
     /// Returns this content in a form that a level knows. Level 1 knows no urgent messages.
     #[must_use]
     pub fn at_level(self: &Arc<Self>, level: u8) -> Arc<Self> {
+        if level < 2 { self.without_urgency() } else { Arc::clone(self) }
+    }
+
+    pub(crate) fn without_urgency(self: &Arc<Self>) -> Arc<Self> {
         match &self.extra {
-            Extra::Urgent { ttl_s, client } if level < 2 => {
+            Extra::Urgent { ttl_s, client } => {
                 let extra = Extra::new(*ttl_s, client.clone());
                 Arc::new(Self { extra, ..(**self).clone() })
             }

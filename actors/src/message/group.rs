@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{Seq, Timestamp, UserId};
+use crate::ids::{GroupId, Seq, Timestamp, UserId};
+use crate::message::gaps::SeqRanges;
 
 /// Maximum number of members of a group.
 pub const MEMBERS_MAX: usize = 1_024;
@@ -11,6 +12,9 @@ pub const MEMBERS_MAX: usize = 1_024;
 pub const TITLE_BYTES_MAX: usize = 256;
 /// Maximum length of an icon, and of a status, in bytes.
 pub const TEXT_BYTES_MAX: usize = 1024;
+
+/// First level with the setting `control`, terms of links, and entries about both.
+pub const CONTROL_LEVEL: u8 = 6;
 
 /// Members who can post in a group. Silent messages, such as reactions, are open to all members.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,9 +98,47 @@ pub enum Call {
     Expel,
     /// For operators, in any name: remove all members, and end the link. Since level 3.
     Close,
+    /// Change the given fields like `Configure`, and the members who can set timers, pin messages and
+    /// start calls. Since level 6.
+    Control {
+        /// New title.
+        title: Option<Box<str>>,
+        /// New icon.
+        icon: Option<Box<str>>,
+        /// New status text.
+        status: Option<Box<str>>,
+        /// Members who can post.
+        posters: Option<Posters>,
+        /// Members who can set timers, pin messages and start calls.
+        control: Posters,
+    },
+    /// Replace the link with one that ends, and that can create accounts. Since level 6.
+    OpenLink {
+        /// Hash of the secret.
+        hash: LinkHash,
+        /// End of the validity.
+        expires_at: Timestamp,
+    },
+    /// In the name of an account that does not exist yet: let the link create it. Since level 6.
+    AdmitAccount(LinkHash),
 }
 
 impl Call {
+    /// Returns the command of the lowest level that changes the given fields. `None` without any.
+    #[must_use]
+    pub fn update(
+        [title, icon, status]: [Option<Box<str>>; 3],
+        posters: Option<Posters>,
+        control: Option<Posters>,
+    ) -> Option<Self> {
+        Some(match (posters, control) {
+            (posters, Some(control)) => Self::Control { title, icon, status, posters, control },
+            (Some(posters), None) => Self::Configure { title, icon, status, posters },
+            (None, None) if title.is_none() && icon.is_none() && status.is_none() => return None,
+            (None, None) => Self::Update { title, icon, status },
+        })
+    }
+
     /// Returns the approximate encoded size in bytes, without the fixed part.
     #[must_use]
     pub fn weight(&self) -> usize {
@@ -104,7 +146,9 @@ impl Call {
         match self {
             Self::Create { title, members } => title.len() + names(members),
             Self::Add(users) | Self::Remove(users) => names(users),
-            Self::Update { title, icon, status } | Self::Configure { title, icon, status, .. } => {
+            Self::Update { title, icon, status }
+            | Self::Configure { title, icon, status, .. }
+            | Self::Control { title, icon, status, .. } => {
                 [title, icon, status].into_iter().flatten().map(|text| text.len()).sum()
             }
             Self::Enter { title, .. } => title.len(),
@@ -115,7 +159,9 @@ impl Call {
             | Self::Join(_)
             | Self::Appoint
             | Self::Expel
-            | Self::Close => 0,
+            | Self::Close
+            | Self::OpenLink { .. }
+            | Self::AdmitAccount(_) => 0,
         }
     }
 
@@ -123,6 +169,7 @@ impl Call {
     #[must_use]
     pub const fn level(&self) -> u8 {
         match self {
+            Self::Control { .. } | Self::OpenLink { .. } | Self::AdmitAccount(_) => CONTROL_LEVEL,
             Self::Configure { .. } | Self::Link(_) | Self::Join(_) => 2,
             Self::Enter { .. } | Self::Admit { .. } | Self::Appoint | Self::Expel | Self::Close => {
                 3
@@ -192,9 +239,18 @@ pub enum News {
         /// Members who can post.
         posters: Posters,
     },
+    /// These members can set timers, pin messages and start calls. Since level 6.
+    Control(Posters),
+    /// The link was turned on or replaced, or was turned off. Since level 6.
+    Link(bool),
 }
 
 impl News {
+    /// Returns whether the change needs [`CONTROL_LEVEL`].
+    pub(crate) const fn is_about_control(&self) -> bool {
+        matches!(self, Self::Control(_) | Self::Link(_))
+    }
+
     /// Returns the approximate size in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {
@@ -208,7 +264,7 @@ impl News {
             | Self::Configured { title, icon, status, .. } => {
                 [title, icon, status].into_iter().flatten().map(|text| text.len()).sum()
             }
-            Self::Left | Self::Role { .. } => NAME,
+            Self::Left | Self::Role { .. } | Self::Control(_) | Self::Link(_) => NAME,
         }
     }
 }
@@ -238,6 +294,82 @@ pub struct Access {
     /// Whether the group has had an encrypted message. Between nodes, the type of the answer tells it.
     #[serde(skip)]
     pub is_encrypted: bool,
+}
+
+/// All that a member sees of a group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Details {
+    /// Id of the group.
+    pub id: GroupId,
+    /// Description and members.
+    pub info: Box<Info>,
+    /// Members who can post, and whether the group has a link.
+    pub access: Access,
+    /// Members who can set timers, pin messages and start calls, if they can post.
+    pub control: Posters,
+    /// End of the link, if it has one.
+    pub link_ends_at: Option<Timestamp>,
+}
+
+impl Details {
+    /// Returns the details of a group without the settings of level 6.
+    #[must_use]
+    pub const fn new(id: GroupId, info: Box<Info>, access: Access) -> Self {
+        Self { id, info, access, control: Posters::All, link_ends_at: None }
+    }
+
+    /// Returns whether users can join by a link.
+    #[must_use]
+    pub fn has_link(&self, now: Timestamp) -> bool {
+        self.access.has_link && self.link_ends_at.is_none_or(|end| now < end)
+    }
+
+    /// Returns whether a member can start calls.
+    pub(crate) fn may_call(&self, user: &UserId) -> bool {
+        (self.access.posters, self.control) == (Posters::All, Posters::All)
+            || self.info.members.iter().any(|(member, admin)| *admin && member == user)
+    }
+}
+
+/// Link of a group, without its secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LinkState {
+    /// Hash of the secret.
+    pub hash: LinkHash,
+    /// Admin who has created a link with an end.
+    pub by: Option<UserId>,
+    /// End of the validity.
+    pub expires_at: Option<Timestamp>,
+    /// Whether the group lets the link create accounts. The node must also let `by` invite.
+    pub creates_accounts: bool,
+}
+
+impl LinkState {
+    /// Returns whether the validity has ended.
+    #[must_use]
+    pub fn has_expired(&self, now: Timestamp) -> bool {
+        self.expires_at.is_some_and(|end| now >= end)
+    }
+}
+
+/// Progress of a member, with all that tells which messages the member has got.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Receipts {
+    /// Positions of the member.
+    pub progress: Progress,
+    /// Messages that the member never received, although the positions pass them.
+    pub expired: SeqRanges,
+    /// Entry that has added the member. Unknown below level 6.
+    pub since: Option<Seq>,
+}
+
+impl From<(Progress, SeqRanges)> for Receipts {
+    fn from((progress, expired): (Progress, SeqRanges)) -> Self {
+        Self { progress, expired, since: None }
+    }
 }
 
 /// Progress of a member in a group.

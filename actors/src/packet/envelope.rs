@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, Seq, Timestamp, UserId};
 use crate::message::gaps::{self, SeqRanges};
+use crate::message::group::CONTROL_LEVEL;
 use crate::message::privacy::{self, BlockList};
 use crate::message::{
     Content, EntryKind, ErasureTarget, REFERENCES_MAX, SILENT_REFERENCES_LEVEL, bots,
@@ -162,6 +163,11 @@ impl Envelope {
         match &self.what {
             EnvelopeKind::Spread { what: EntryKind::ReferredSilent { .. }, .. } => {
                 SILENT_REFERENCES_LEVEL
+            }
+            EnvelopeKind::Spread { what: EntryKind::Group { news, .. }, .. }
+                if news.is_about_control() =>
+            {
+                CONTROL_LEVEL
             }
             EnvelopeKind::Spread { what: EntryKind::ErasedSilent { .. }, .. }
             | EnvelopeKind::ErasedSilent(_) => gaps::CHANGES_LEVEL,

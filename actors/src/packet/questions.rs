@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::wire::{Handler, Reply, Wire, questions};
+use super::wire::{Handler, Reply, Wire, questions, views};
 use super::{GroupClaim, MessageClaim, Presence, Reserved, Signal, backup};
 use crate::directory;
 use crate::ids::{
@@ -31,8 +31,8 @@ questions! {
     Cids { uses: Vec<CidUse>, all: bool }: { uses, all } => queue::CheckCids { uses, all };
     Groups: {} => groups::ListGroups {} -> Groups;
     Group { by: UserId, call: Box<group::Call> }: { by, call } => groups::ChangeGroup { by, call };
-    GroupInfo { by: UserId }: { by } => groups::GetGroup { by };
-    Progress { by: UserId }: { by } => groups::GetProgress { by };
+    GroupInfo { by: UserId }: { by } => groups::DescribeGroup { by };
+    Progress { by: UserId }: { by } => groups::ListReceipts { by };
     Conversations { before: Option<Number>, limit: u16 }:
         { before, limit } => queue::ListConversations { before, limit };
     History(Box<HistoryFilter>): (wanted) => queue::ReadHistory { wanted };
@@ -143,6 +143,17 @@ questions! {
         { after, limit } => rollback::ListMailboxes { after, limit };
     TrimmedChanges(Number): (after) => gaps::ListTrimmedChanges { after } -> Trimmed;
     Forks: {} => forks::ListForks {} -> Forks;
+    GroupLink: {} => groups::GetGroupLink {} -> GroupLink;
+}
+
+// Each of these requests takes a part of the reply to a row above.
+views! {
+    groups::GetGroup { by } => DescribeGroup, |it| (it.id, it.info, it.access), |(id, info, access)| {
+        group::Details::new(id, info, access)
+    };
+    groups::GetProgress { by } => ListReceipts,
+        |all| all.into_iter().map(|it| (it.progress, it.expired)).collect(),
+        |all| all.into_iter().map(Into::into).collect();
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -291,13 +302,19 @@ pub enum Answer {
     Mark(Option<EntryMark>),
     /// Earlier epochs of a log, each with its newest shared entry. Since level 6.
     Forks(Vec<(Epoch, Number)>),
+    /// Group with a setting of level 6, and whether it has had an encrypted message.
+    GroupDetails(Box<(group::Details, bool)>),
+    /// Like `ProgressWithExpired`, with the start of each membership. Since level 6.
+    Receipts(Vec<group::Receipts>),
+    /// Title and link of a group. Since level 6.
+    GroupLink(Box<(Box<str>, Option<group::LinkState>)>),
 }
 
 impl Answer {
     /// Returns the description of a group, and access to it.
     #[must_use]
     pub fn into_group(self) -> Option<(GroupId, Box<group::Info>, group::Access)> {
-        Reply::decode(self).ok()
+        GetGroup::reply(self).ok()
     }
 
     /// Returns the privacy settings.

@@ -135,7 +135,7 @@ impl GroupClaim {
             Call::Join(_) => (GroupClaimKind::Join, 1, 2 * MEMBERS_MAX),
             Call::Remove(users) => (GroupClaimKind::Remove, users.len(), MEMBERS_MAX),
             Call::Add(users) => (GroupClaimKind::Change, users.len(), MEMBERS_MAX),
-            Call::Leave | Call::Link(_) => (GroupClaimKind::Free, 0, 0),
+            Call::Leave | Call::Link(None) => (GroupClaimKind::Free, 0, 0),
             _ => (GroupClaimKind::Change, 1, MEMBERS_MAX),
         };
         let content = call.weight().max(TITLE_BYTES_MAX + names * NAME_BYTES);

@@ -3,7 +3,7 @@
 use super::{Answer, Cost, Question, Reserved, Verdict};
 use crate::features::keys::TakenPackages;
 use crate::features::request::{Failure, Plan, Request, Rule, View};
-use crate::ids::{GroupId, Timestamp, UserId};
+use crate::ids::{Timestamp, UserId};
 use crate::message::gaps::SeqRanges;
 use crate::message::history::{ConversationPage, HistoryPage};
 use crate::message::invitation::Invitation;
@@ -103,6 +103,34 @@ macro_rules! questions {
 }
 pub(super) use questions;
 
+/// Exports requests that share the question of another one, with the conversions of the reply from and
+/// to that of the other request.
+macro_rules! views {
+    ($(
+        $home:ident::$request:ident { $($field:ident),* } => $whole:ident,
+        |$full:pat_param| $narrow:expr, |$part:pat_param| $widen:expr;
+    )*) => {$(
+        pub use $crate::packet::wire::homes::$home::$request;
+
+        impl From<$request> for Question {
+            fn from($request { $($field),* }: $request) -> Self {
+                $whole { $($field),* }.into()
+            }
+        }
+
+        impl Wire for $request {
+            fn answer($part: Self::Reply, level: u8) -> Answer {
+                $whole::answer($widen, level)
+            }
+
+            fn reply(answer: Answer) -> Result<Self::Reply, Answer> {
+                $whole::reply(answer).map(|$full| $narrow)
+            }
+        }
+    )*};
+}
+pub(super) use views;
+
 /// Modules that declare requests.
 pub(super) mod homes {
     pub(crate) use crate::features::keys::{provisional, recovery};
@@ -196,20 +224,27 @@ impl Reply for HistoryPage {
     }
 }
 
-impl Reply for Vec<(group::Progress, SeqRanges)> {
-    fn encode(self, _: u8) -> Answer {
-        if self.iter().any(|(_, expired)| !expired.is_empty()) {
-            return Answer::ProgressWithExpired(self);
+impl Reply for Vec<group::Receipts> {
+    fn encode(self, level: u8) -> Answer {
+        if level >= group::CONTROL_LEVEL {
+            Answer::Receipts(self)
+        } else if self.iter().any(|member| !member.expired.is_empty()) {
+            Answer::ProgressWithExpired(
+                self.into_iter().map(|it| (it.progress, it.expired)).collect(),
+            )
+        } else {
+            Answer::Progress(self.into_iter().map(|member| member.progress).collect())
         }
-        Answer::Progress(self.into_iter().map(|(progress, _)| progress).collect())
     }
 
     fn decode(answer: Answer) -> Result<Self, Answer> {
         match answer {
-            Answer::Progress(all) => {
-                Ok(all.into_iter().map(|progress| (progress, SeqRanges::default())).collect())
-            }
-            Answer::ProgressWithExpired(all) => Ok(all),
+            Answer::Progress(all) => Ok(all
+                .into_iter()
+                .map(|progress| (progress, SeqRanges::default()).into())
+                .collect()),
+            Answer::ProgressWithExpired(all) => Ok(all.into_iter().map(Into::into).collect()),
+            Answer::Receipts(all) => Ok(all),
             other => Err(other),
         }
     }
@@ -232,24 +267,30 @@ impl Reply for (Settings, Options) {
     }
 }
 
-impl Reply for (GroupId, Box<group::Info>, group::Access) {
+impl Reply for group::Details {
     fn encode(self, level: u8) -> Answer {
+        let is_encrypted = self.access.is_encrypted;
         match self {
-            (id, info, _) if level < 2 => Answer::Group(id, info),
-            (id, info, access) if access.is_encrypted => Answer::EncryptedGroup(id, info, access),
-            (id, info, access) => Answer::GroupAccess(id, info, access),
+            Self { id, info, .. } if level < 2 => Answer::Group(id, info),
+            Self { id, info, access, control: group::Posters::All, link_ends_at: None } => {
+                let answer =
+                    if is_encrypted { Answer::EncryptedGroup } else { Answer::GroupAccess };
+                answer(id, info, access)
+            }
+            details => Answer::GroupDetails((details, is_encrypted).into()),
         }
     }
 
     fn decode(answer: Answer) -> Result<Self, Answer> {
-        match answer {
-            Answer::Group(id, info) => Ok((id, info, group::Access::default())),
-            Answer::GroupAccess(id, info, access) => Ok((id, info, access)),
-            Answer::EncryptedGroup(id, info, access) => {
-                Ok((id, info, group::Access { is_encrypted: true, ..access }))
-            }
-            other => Err(other),
-        }
+        let (mut details, is_encrypted) = match answer {
+            Answer::Group(id, info) => (Self::new(id, info, group::Access::default()), false),
+            Answer::GroupAccess(id, info, access) => (Self::new(id, info, access), false),
+            Answer::EncryptedGroup(id, info, access) => (Self::new(id, info, access), true),
+            Answer::GroupDetails(both) => *both,
+            other => return Err(other),
+        };
+        details.access.is_encrypted = is_encrypted;
+        Ok(details)
     }
 }
 

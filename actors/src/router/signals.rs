@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::{Inbound, Router};
 use crate::ids::{Conversation, GroupId, SessionId, UserId};
 use crate::message::Refusal;
-use crate::packet::{GetGroup, SendSignal, Signal};
+use crate::packet::{DescribeGroup, SendSignal, Signal};
 
 /// Maximum number of members that are asked at the same time for one signal to a group.
 const AT_ONCE: usize = 64;
@@ -42,9 +42,10 @@ impl Router {
         signal: &Signal,
         within: Duration,
     ) -> Result<u32, Refusal> {
-        let (_, info, _) =
-            self.request(group, GetGroup { by: signal.from.clone() }, within).await?;
-        let others = info.members.into_iter().map(|(user, _)| user);
+        let details =
+            self.request(group, DescribeGroup { by: signal.from.clone() }, within).await?;
+        let urgent = signal.urgent && details.may_call(&signal.from);
+        let others = details.info.members.into_iter().map(|(user, _)| user);
         let (mut told, mut asked) = (0, JoinSet::new());
         for user in others.filter(|user| *user != signal.from) {
             if asked.len() >= AT_ONCE
@@ -52,7 +53,7 @@ impl Router {
             {
                 told += answer.unwrap_or_default();
             }
-            let (router, signal) = (self.clone(), signal.clone());
+            let (router, signal) = (self.clone(), Signal { urgent, ..signal.clone() });
             // Members who cannot be reached do not keep the signal from the others.
             asked.spawn(async move {
                 router.signal_user(user, signal, within).await.unwrap_or_default()

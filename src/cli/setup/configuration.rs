@@ -322,7 +322,7 @@ pub(super) fn new_cluster(options: &Options) -> String {
         "\n[auth]\n",
         &setting("token_secret", secret()),
         &setting("passkey_domain", &options.domain.name),
-        "invite = \"users\"\ndirectory = true\n\n[admin]\n",
+        "invite = \"users\"\ndirectory = true\nall_known = true\n\n[admin]\n",
         &setting("token", secret()),
         "\n[http]\nchat = true\n\n# This section accepts the terms of the certificate authority.\n[acme]\n",
     ]

@@ -1,7 +1,7 @@
 //! Group events: the changes of a group, as its members get them.
 
 use actors::ids::{Conversation, UserId};
-use actors::message::group::News;
+use actors::message::group::{News, Posters};
 use utoipa::ToSchema;
 
 use super::encode::Encode;
@@ -60,7 +60,7 @@ group_changes! {
         /// Names of all members.
         users: &'a [UserId] as Vec<User>,
     }
-    /// New title, icon, status text or permission to post. Values that the admin did not set are
+    /// New title, icon, status text, permission or link. Values that the admin did not set are
     /// missing. An empty string means that the value was removed.
     #[schema(title = "GroupUpdated")]
     Updated = "updated" {
@@ -76,6 +76,12 @@ group_changes! {
         /// Members who can post.
         #[schema(nullable = false)]
         post: Option<&'a str> as Option<schemas::Posters>,
+        /// Members who can set timers, pin messages and start calls.
+        #[schema(nullable = false)]
+        control: Option<&'a str> as Option<schemas::Posters>,
+        /// `true` if the group's link was turned on or replaced, `false` if it was turned off.
+        #[schema(nullable = false)]
+        link: Option<bool>,
     }
     /// The `users` have joined. A user who joined by the group's link is `by` and the only one of
     /// `users`. Otherwise `by` is an admin.
@@ -114,6 +120,11 @@ impl<'a> GroupChange<'a> {
         by: &'a UserId,
         news: &'a News,
     ) -> Self {
+        let updated = |texts: [&'a Option<Box<str>>; 3], post, control, link| {
+            let [title, icon, status] = texts.map(Option::as_deref);
+            let [post, control] = [post, control].map(|it: Option<Posters>| it.map(names::post));
+            Self::Updated { conv, seq, at, by, title, icon, status, post, control, link }
+        };
         match news {
             News::Created { title, users } => Self::Created { conv, seq, at, by, title, users },
             News::Added { title, users } => Self::Added { conv, seq, at, by, title, users },
@@ -122,15 +133,14 @@ impl<'a> GroupChange<'a> {
             News::Role { user, admin } => {
                 Self::Role { conv, seq, at, by, user, role: names::role(*admin) }
             }
-            News::Updated { title, icon, status }
-            | News::Configured { title, icon, status, .. } => {
-                let [title, icon, status] = [title, icon, status].map(Option::as_deref);
-                let post = match news {
-                    News::Configured { posters, .. } => Some(names::post(*posters)),
-                    _ => None,
-                };
-                Self::Updated { conv, seq, at, by, title, icon, status, post }
+            News::Updated { title, icon, status } => {
+                updated([title, icon, status], None, None, None)
             }
+            News::Configured { title, icon, status, posters } => {
+                updated([title, icon, status], Some(*posters), None, None)
+            }
+            News::Control(control) => updated([&None; 3], None, Some(*control), None),
+            News::Link(on) => updated([&None; 3], None, None, Some(*on)),
         }
     }
 }

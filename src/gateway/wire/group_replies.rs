@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors::ids::{GroupId, UserId};
-use actors::message::gaps::SeqRanges;
-use actors::message::group::{Access, Info, Progress};
+use actors::message::group::{Details, Progress, Receipts};
 
 use super::encode::{Encode, outgoing};
 use super::writer::Writer;
@@ -20,13 +19,13 @@ pub(crate) enum GroupBody {
     /// Result of `group.create`.
     Made(GroupId),
     /// Result of `group.info`, with the known display names of the members.
-    Info(GroupId, Box<Info>, Access, BTreeMap<UserId, Arc<str>>),
+    Info(Box<Details>, BTreeMap<UserId, Arc<str>>),
     /// Result of `group.link`.
     Link(Box<GroupLink>),
     /// Result of `group.list`: id, title, and whether the caller is an admin.
     List(Vec<(GroupId, Box<str>, bool)>),
     /// Result of `receipts`.
-    Receipts(Vec<(Progress, SeqRanges)>),
+    Receipts(Vec<Receipts>),
 }
 
 outgoing! {
@@ -50,6 +49,10 @@ outgoing! {
         status: Option<&'a str>,
         /// Members who can post.
         post: &'a str as schemas::Posters,
+        /// `admins` if only admins can set timers, pin messages and start calls. Missing otherwise.
+        /// `"post":"admins"` implies it.
+        #[schema(nullable = false)]
+        control: Option<&'a str> as Option<schemas::Posters>,
         /// Whether users can join by a link.
         link: bool,
         /// `true` if the group has had an end-to-end encrypted message, of the kind `mls` or
@@ -122,6 +125,10 @@ outgoing! {
         /// them. Missing if there are none.
         #[schema(nullable = false)]
         expired: Option<Vec<ExpiredRange>>,
+        /// `seq` of the event that added the member, who has got no earlier message. Missing below
+        /// level 6.
+        #[schema(nullable = false)]
+        since: Option<u64>,
     }
 }
 
@@ -133,7 +140,8 @@ impl Encode for GroupBody {
                 let (secret, url) = (Some(&*link.secret), link.url.as_deref());
                 GroupLinkResponse { secret, url }.encode(frame);
             }
-            Self::Info(group, info, access, names) => {
+            Self::Info(details, names) => {
+                let Details { id: group, info, access, control, .. } = &**details;
                 let members = info.members.iter().map(|(user, admin)| GroupMember {
                     user,
                     role: names::role(*admin),
@@ -145,6 +153,7 @@ impl Encode for GroupBody {
                     icon: info.icon.as_deref(),
                     status: info.status.as_deref(),
                     post: names::post(access.posters),
+                    control: names::control(*control),
                     link: access.has_link,
                     encrypted: access.is_encrypted.then_some(true),
                     members: members.collect(),
@@ -162,11 +171,12 @@ impl Encode for GroupBody {
                 GroupsResponse { groups: groups.collect() }.encode(frame);
             }
             Self::Receipts(members) => {
-                let receipts =
-                    members.iter().map(|(Progress { user, delivered, read }, ranges)| {
-                        let expired = expired::field(ranges);
-                        MemberReceipt { user, delivered: delivered.0, read: read.0, expired }
-                    });
+                let receipts = members.iter().map(|member| {
+                    let Progress { user, delivered, read } = &member.progress;
+                    let (expired, since) = (expired::field(&member.expired), member.since);
+                    let since = since.map(|since| since.0);
+                    MemberReceipt { user, delivered: delivered.0, read: read.0, expired, since }
+                });
                 GroupReceiptsResponse { receipts: receipts.collect() }.encode(frame);
             }
         }

@@ -52,8 +52,8 @@ incoming! {
         pub group: GroupId as Group = field::group,
     }
 
-    /// New values for a group. At least one of `title`, `icon`, `status` and `post` is required;
-    /// missing fields keep their value.
+    /// New values for a group. At least one of `title`, `icon`, `status`, `post` and `control` is
+    /// required; missing fields keep their value.
     pub(super) struct UpdateGroupRequest {
         /// Id of the group.
         group: GroupId as Group = field::group,
@@ -68,6 +68,8 @@ incoming! {
         status: Option<Box<str>> = optional(field::limited_text::<TEXT_BYTES_MAX>),
         /// Members who can post.
         post: Option<Posters> as Option<schemas::Posters> = optional(read_posters),
+        /// Members who can set timers, pin messages and start calls.
+        control: Option<Posters> as Option<schemas::Posters> = optional(read_posters),
     }
 
     /// Group whose link is created or ended.
@@ -113,14 +115,9 @@ incoming! {
 }
 
 pub(super) fn update(request: UpdateGroupRequest) -> Result<Request, Error> {
-    let UpdateGroupRequest { group, title, icon, status, post } = request;
-    let call = match post {
-        Some(posters) => Call::Configure { title, icon, status, posters },
-        None if title.is_none() && icon.is_none() && status.is_none() => {
-            return Err(wrong("d", "an object with title, icon, status or post"));
-        }
-        None => Call::Update { title, icon, status },
-    };
+    let UpdateGroupRequest { group, title, icon, status, post, control } = request;
+    let call = Call::update([title, icon, status], post, control)
+        .ok_or_else(|| wrong("d", "an object with title, icon, status or post"))?;
     Ok(GroupRequest::Call(group, call).into())
 }
 

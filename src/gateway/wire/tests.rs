@@ -8,7 +8,7 @@ use std::time::Duration;
 use actors::ids::{
     Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Number, Seq, Timestamp, UserId,
 };
-use actors::message::group::{Access, Call, Info, News, Posters, Progress};
+use actors::message::group::{Access, Call, Details, Info, News, Posters, Progress};
 use actors::message::{
     Accepted, Content, DeviceInfo, Entry, EntryKind, Extra, Position, Resume, Resumed,
 };
@@ -605,7 +605,7 @@ fn group_events_and_replies_match_the_protocol() {
     let names = [(by.clone(), "Al".into())].into();
     let access = Access { posters: Posters::Admins, has_link: true, is_encrypted: true };
     assert_eq!(
-        ok(GroupBody::Info(group.clone(), Box::new(info), access, names))["ok"],
+        ok(GroupBody::Info(Details::new(group.clone(), info.into(), access).into(), names))["ok"],
         json!({"group": "G1", "title": "Club", "status": "s", "created_at": 70, "count": 2,
             "post": "admins", "link": true, "encrypted": true,
             "members": [{"user": "al", "role": "admin", "name": "Al"},
@@ -616,7 +616,7 @@ fn group_events_and_replies_match_the_protocol() {
     assert_eq!(listed["ok"], json!({"groups": [entry]}));
     let progress = Progress { user: by, delivered: Seq(4), read: Seq(3) };
     let receipts =
-        ok(GroupBody::Receipts(vec![(progress, [(Seq(2), Seq(3))].into_iter().collect())]));
+        ok(GroupBody::Receipts(vec![(progress, [(Seq(2), Seq(3))].into_iter().collect()).into()]));
     let entry = json!({"user": "al", "delivered": 4, "read": 3, "expired": [{"from": 2, "to": 3}]});
     assert_eq!(receipts["ok"], json!({"receipts": [entry]}));
 }

@@ -98,7 +98,7 @@ async fn permission<'a>(
     check_name(rest, user)?;
     let Some(secret) = secret else { return Ok(None) };
     rest.rate_limits.may_guess(from)?;
-    invitations::find(rest, "invitation", secret).await.map(Some)
+    invitations::find_for_registration(rest, secret).await.map(Some)
 }
 
 /// Refuses a name that no new account can have.

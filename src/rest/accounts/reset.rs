@@ -174,8 +174,15 @@ pub(in crate::rest) async fn redeem(
     let credential = credential.prepare(&rest, found.purpose(), &login).await?;
     let attempt = Attempt(rand::rng().random());
     let call = Call::Reset { hash: found.link.hash, attempt, credential, keeps_tokens };
+    // The link works only once, so a step that can fail comes first.
+    if !keeps_tokens {
+        rest.accounts.end_inviting_links(&found.user).await?;
+    }
     let changed = rest.accounts.revoke(&found.user, ChangeSignIn { call: Box::new(call) }).await;
     changed.map_err(links::refused("secret"))?;
+    if !keeps_tokens && let Err(refusal) = rest.accounts.end_inviting_links(&found.user).await {
+        tracing::warn!(user = %found.user, %refusal, "group links not checked after a reset");
+    }
     // The token outlives only the revocation of this reset.
     login.revocations = found.revocations + u32::from(!keeps_tokens);
     log_in(&rest, &found.user, login, StatusCode::OK).await

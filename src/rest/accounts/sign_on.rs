@@ -166,7 +166,10 @@ pub(in crate::rest) async fn exchange(
     let invitation = found.as_ref().map(|found| -> &dyn Invitation { found });
     let login = sign_on.confirm(&code, invitation, &rest.accounts).await?;
     let found = find_invitation(&rest, form.invitation).await.ok().flatten();
-    let used = found.filter(|found| found.invitation.stage_of(&login.user).is_some());
+    let used = match found {
+        Some(found) if found.is_used_by(&login.user).await => Some(found),
+        _ => None,
+    };
     if let Some(used) = &used {
         // The code is spent, so the login must succeed. `POST /v1/invitations/accept` can finish this.
         let _unfinished = used.accept(&login.user).await;
@@ -248,7 +251,7 @@ async fn find_invitation<'a>(
     if secret.is_none() {
         return Ok(None);
     }
-    match invitations::find(rest, "invitation", &short_text("invitation", secret)?).await {
+    match invitations::find_for_registration(rest, &short_text("invitation", secret)?).await {
         Err(problem) if problem.code() == Code::Unavailable => Err(problem),
         found => Ok(found.ok()),
     }

@@ -8,6 +8,7 @@ use utoipa::ToSchema;
 
 use crate::protocol::expired::ExpiredRange;
 use crate::protocol::schemas::{self, Group, Posters, Role, User};
+use crate::rest::invitations::{InvitedGroup, Inviter};
 
 /// Title, members and `cid` of a new group.
 #[derive(Deserialize, ToSchema)]
@@ -48,6 +49,20 @@ pub(super) struct UpdateGroupRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<Posters>)]
     pub(super) post: Option<&'a RawValue>,
+    /// Members who can set timers, pin messages and start calls: `all` or `admins`.
+    #[serde(borrow)]
+    #[schema(value_type = Option<Posters>)]
+    pub(super) control: Option<&'a RawValue>,
+}
+
+/// Validity of a new link.
+#[derive(Deserialize, ToSchema)]
+pub(super) struct CreateGroupLinkRequest<'a> {
+    /// Number of days for which the link works, 1 to 90. Such a link also creates accounts, if the
+    /// caller may invite. Without this field, the link has no end and admits only existing accounts.
+    #[serde(borrow)]
+    #[schema(value_type = Option<u16>, minimum = 1, maximum = 90)]
+    pub(super) days: Option<&'a RawValue>,
 }
 
 /// Secret of a group's link.
@@ -152,6 +167,11 @@ pub(super) struct GroupDetails {
     /// Members who can post.
     #[schema(value_type = Posters)]
     pub(super) post: &'static str,
+    /// `admins` if only admins can set timers, pin messages and start calls. Missing otherwise.
+    /// `"post":"admins"` implies it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Posters, required = false)]
+    pub(super) control: Option<&'static str>,
     /// Whether users can join by a link.
     pub(super) link: bool,
     /// `true` if the group has had an end-to-end encrypted message. Missing otherwise.
@@ -189,8 +209,64 @@ pub(super) struct MemberReceipt {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(super) expired: Option<Vec<ExpiredRange>>,
+    /// `seq` of the event that added the member, who has got no earlier message. Missing below
+    /// level 6.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(super) since: Option<u64>,
 }
 
 /// Empty object: the call succeeded and has no further result.
 #[derive(Serialize, ToSchema)]
 pub(super) struct EmptyResponse {}
+
+/// State of a group's link.
+#[derive(Default, Serialize, ToSchema)]
+pub(super) struct GroupLinkState {
+    /// Admin who has created the link. Missing if the link has no end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(super) by: Option<Inviter>,
+    /// End of the validity, in milliseconds since the Unix epoch. Missing if the link has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(super) expires_at: Option<u64>,
+    /// `true` if the secret also works as the `invitation` of a registration. Missing otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(super) creates_accounts: Option<bool>,
+}
+
+/// Group to which a link leads.
+#[derive(Serialize, ToSchema)]
+pub(in crate::rest) struct GroupLinkPreview {
+    #[serde(flatten)]
+    pub(super) group: InvitedGroup,
+    #[serde(flatten)]
+    pub(super) link: GroupLinkState,
+}
+
+/// All ways by which people can join a group without an admin.
+#[derive(Serialize, ToSchema)]
+pub(in crate::rest) struct GroupLinksResponse {
+    /// Link of the group. Missing if it is off or has expired.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(super) link: Option<GroupLinkState>,
+    /// Open invitations of the group's admins that lead into the group.
+    pub(super) invitations: Vec<GroupInvitation>,
+}
+
+/// Open invitation that leads into a group.
+#[derive(Serialize, ToSchema)]
+pub(super) struct GroupInvitation {
+    /// Id of the invitation.
+    pub(super) id: String,
+    /// Admin who has created the invitation.
+    #[schema(value_type = User)]
+    pub(super) by: String,
+    /// Number of further people who can use the invitation. Its earlier users can return by it.
+    pub(super) uses_left: usize,
+    /// End of the validity, in milliseconds since the Unix epoch.
+    pub(super) expires_at: u64,
+}

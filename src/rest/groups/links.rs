@@ -1,9 +1,10 @@
-//! Group links over HTTP: creating and ending a link, and joining by it.
+//! Group links over HTTP: creating, describing and ending a link, and joining by it.
 
 use std::sync::Arc;
 
 use actors::message::Refusal;
-use actors::message::group::Call;
+use actors::message::group::{Call, LinkState};
+use actors::message::sign_in::Refused;
 use actors::packet::{ChangeGroup, GetGroupTitle};
 use axum::Json;
 use axum::body::Body;
@@ -12,34 +13,50 @@ use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 
 use super::ask;
-use super::forms::{CreateGroupResponse, EmptyResponse, GroupLinkResponse, JoinGroupRequest};
+use super::forms::{
+    CreateGroupLinkRequest, CreateGroupResponse, EmptyResponse, GroupLinkPreview,
+    GroupLinkResponse, GroupLinkState, JoinGroupRequest,
+};
 use crate::api::{Code, Problem, input};
+use crate::config::Inviters;
 use crate::protocol::group_links;
 use crate::protocol::schemas::Group;
 use crate::rest::authentication::{Authenticated, Caller};
-use crate::rest::{InvitedGroup, Rest, links};
+use crate::rest::{InvitedGroup, Rest, invitations, links};
+
+/// Maximum size of the body of a request for a link, in bytes.
+const TERMS_BYTES_MAX: usize = 1_024;
 
 /// Creates a link by which users can join a group. Only for admins.
 ///
 /// The new link ends the previous one. Everyone who knows the secret can join, without an admin.
-/// The server stores only a hash: no call returns the secret again.
+/// The server stores only a hash: no call returns the secret again. `days` needs level 6.
 #[utoipa::path(
     post,
     path = "/v1/groups/{group}/link",
     operation_id = "create_group_link",
     tag = "groups",
     params(("group" = Group, Path, description = "Id of the group.", example = "XEQFQBPNY8S2KN2NMB33Y7")),
+    request_body(content = Option<CreateGroupLinkRequest>, example = json!({"days": 30})),
     responses((status = 201, description = "The link is valid.", body = GroupLinkResponse)),
-    extensions(("x-codes" = json!(["not_found", "forbidden"]))),
+    extensions(("x-codes" = json!(["not_found", "forbidden", "too_large"]))),
 )]
 pub(in crate::rest) async fn create(
     State(rest): State<Arc<Rest>>,
     Path(group): Path<String>,
     Caller(by, _slot): Caller,
+    request: Request<Body>,
 ) -> Result<Response, Problem> {
     let group = input::name("group", crate::protocol::names::group(&group))?;
+    let bytes = input::optional_json(request, TERMS_BYTES_MAX).await?;
+    let CreateGroupLinkRequest { days } = input::object(&bytes)?;
     let link = rest.links.create(&group);
-    ask(&rest, &group, by, Call::Link(Some(link.hash()))).await?;
+    let (hash, now) = (link.hash(), rest.accounts.backend.now());
+    let call = match days {
+        Some(_) => Call::OpenLink { hash, expires_at: links::expiry(days, 1, now)? },
+        None => Call::Link(Some(hash)),
+    };
+    ask(&rest, &group, by, call).await?;
     let link = GroupLinkResponse { secret: link.secret, url: link.url };
     Ok((StatusCode::CREATED, Json(link)).into_response())
 }
@@ -67,7 +84,8 @@ pub(in crate::rest) async fn end(
 
 /// Returns the group of a link, without joining it.
 ///
-/// Fails with 404 `not_found` if the link is unknown, replaced or ended.
+/// Fails with 404 `not_found` if the link is unknown, replaced or ended, and with 410 `gone` if it has
+/// expired.
 #[utoipa::path(
     post,
     path = "/v1/groups/preview",
@@ -77,27 +95,54 @@ pub(in crate::rest) async fn end(
         content = JoinGroupRequest,
         example = json!({"secret": "XEQFQBPNY8S2KN2NMB33Y75M3Q9ZK2V7T0C4W8XJ6RAB1DNE"}),
     ),
-    responses((status = 200, description = "The link is valid.", body = InvitedGroup)),
+    responses((status = 200, description = "The link is valid.", body = GroupLinkPreview)),
     security(()),
-    extensions(("x-codes" = json!(["not_found"]))),
+    extensions(("x-codes" = json!(["not_found", "gone"]))),
 )]
 pub(in crate::rest) async fn preview(
     State(rest): State<Arc<Rest>>,
     request: Request<Body>,
-) -> Result<Json<InvitedGroup>, Problem> {
+) -> Result<Json<GroupLinkPreview>, Problem> {
     let (bytes, _permit) = rest.body(request).await?;
     let refused = links::refused("secret");
     let link = group_links::read(&links::secret_in(&bytes)?);
     let (group, hash) = link.ok_or(Refusal::NotFound).map_err(refused)?;
-    let title = rest.accounts.ask(&group, GetGroupTitle { hash }).await.map_err(refused)?;
-    Ok(Json(InvitedGroup { group: group.to_string(), title: title.into() }))
+    let (title, link) = match rest.accounts.find_group_link(&group, hash).await {
+        Err(Refusal::Upgrading) => {
+            let title = rest.accounts.ask(&group, GetGroupTitle { hash }).await.map_err(refused)?;
+            (title, GroupLinkState::default())
+        }
+        found => {
+            let (title, link) = found.map_err(refused)?;
+            if link.has_expired(rest.accounts.backend.now()) {
+                return Err(refused(Refused::ExpiredLink.into()));
+            }
+            (title, state_of(&rest, &link).await?)
+        }
+    };
+    let group = InvitedGroup { group: group.to_string(), title: title.into() };
+    Ok(Json(GroupLinkPreview { group, link }))
+}
+
+/// Describes a link, with the right of its creator to invite.
+pub(super) async fn state_of(rest: &Rest, link: &LinkState) -> Result<GroupLinkState, Refusal> {
+    let Some(creator) = &link.by else { return Ok(GroupLinkState::default()) };
+    let by = match invitations::inviter(rest, creator).await {
+        Err(Refusal::NotFound | Refusal::Gone) => None,
+        by => Some(by?),
+    };
+    let creates_accounts =
+        rest.inviters == Inviters::Users && rest.accounts.link_inviter(link).await?.is_some();
+    let expires_at = link.expires_at.map(|end| end.0);
+    Ok(GroupLinkState { by, expires_at, creates_accounts: creates_accounts.then_some(true) })
 }
 
 /// Joins a group by the secret of its link.
 ///
 /// Members get the same answer, so the request may be repeated. Fails with 404 `not_found` if the
 /// link is unknown, replaced or ended, with 403 `forbidden` if an admin has removed the caller since
-/// the link was created, and with 413 `too_large` if the group is full.
+/// the link was created, with 410 `gone` if the link has expired, and with 413 `too_large` if the group
+/// is full.
 #[utoipa::path(
     post,
     path = "/v1/groups/join",
@@ -108,7 +153,7 @@ pub(in crate::rest) async fn preview(
         example = json!({"secret": "XEQFQBPNY8S2KN2NMB33Y75M3Q9ZK2V7T0C4W8XJ6RAB1DNE"}),
     ),
     responses((status = 200, description = "The caller is a member.", body = CreateGroupResponse)),
-    extensions(("x-codes" = json!(["not_found", "forbidden", "too_large"]))),
+    extensions(("x-codes" = json!(["not_found", "forbidden", "gone", "too_large"]))),
 )]
 pub(in crate::rest) async fn join(
     State(rest): State<Arc<Rest>>,

@@ -132,7 +132,7 @@ pub(in crate::rest) struct InvitationPreview {
 
 /// User who has created an invitation.
 #[derive(Serialize, ToSchema)]
-pub(super) struct Inviter {
+pub(in crate::rest) struct Inviter {
     /// Name of the user.
     #[schema(value_type = User)]
     pub(super) user: String,

@@ -148,7 +148,11 @@ pub(in crate::rest) async fn forbid(
 async fn set_right(rest: &Rest, user: &str, may_invite: bool) -> Result<StatusCode, Problem> {
     let user = input::named(user)?;
     let changed = rest.accounts.change_standing(&user, standing::Call::MayInvite(may_invite)).await;
-    changed.map(|()| StatusCode::NO_CONTENT).map_err(|refusal| of_user(refusal, &user))
+    changed.map_err(|refusal| of_user(refusal, &user))?;
+    if !may_invite {
+        rest.accounts.end_inviting_links(&user).await?;
+    }
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Returns the invitations of some accounts, and the last of these if more follow. The first page

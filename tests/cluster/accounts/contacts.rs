@@ -99,7 +99,8 @@ async fn an_acceptance_an_answer_or_an_invitation_makes_a_contact_for_good() {
     assert!(ann.get("users/eve/introduction").await.body["created_at"].is_u64());
     cluster.terminate("a").await;
     start(&cluster, "auth.all_known = true").await;
-    assert_eq!(ann.strangers("eve").await, json!([]));
+    let answer = ann.get("strangers?users=bob,eve").await.body;
+    assert_eq!(answer, json!({"users": [], "non_contacts": ["eve"]}));
 }
 
 #[tokio::test]

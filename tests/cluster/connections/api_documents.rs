@@ -123,7 +123,7 @@ impl Walk<'_> {
             let empty = if self.call == "PATCH /v1/profile" { 200 } else { 400 };
             let mut wrong =
                 vec![(Some(json!([])), 400), (Some(large), 413), (Some(body), empty), (None, 415)];
-            if self.call == "POST /v1/logout" {
+            if ["POST /v1/logout", "POST /v1/groups/{group}/link"].contains(&&*self.call) {
                 // The body is optional.
                 wrong.truncate(2);
             }

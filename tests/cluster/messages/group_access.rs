@@ -81,6 +81,10 @@ async fn users_join_by_a_link_while_no_admin_is_online() {
     assert!(link["secret"].is_string() && link["secret"] != first["secret"]);
     assert!(link.get("url").is_none(), "no address is configured");
     a.leave().await;
+    for _ in 0..2 {
+        let updated = change(&mut b).await;
+        assert_eq!((&updated["change"], &updated["link"]), (&json!("updated"), &json!(true)));
+    }
 
     let mut c = login(cluster, "c", &cat).await;
     let join = |link: &Value| json!({"secret": link["secret"]});

@@ -4,6 +4,7 @@ mod closed_server;
 mod departure;
 mod directory;
 mod export_and_deletion;
+mod group_links;
 mod invitations;
 mod moderation;
 mod passkeys;

@@ -344,6 +344,34 @@ async fn a_new_leader_sends_the_pending_notifications() {
 }
 
 #[tokio::test]
+async fn a_member_who_may_not_call_wakes_nobody() {
+    let (service, settings) = Service::start(Duration::from_secs(600));
+    let cluster = Cluster::with(ROOKERY, 1, &settings).await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let cat = cluster.user("cat").await;
+    asleep(&cluster, &cat, "phone").await;
+    let mut admin = Socket::login(&cluster.url("a"), &ann.token, "phone").await;
+    let mut member = Socket::login(&cluster.url("a"), &bob.token, "phone").await;
+    let d = json!({"title": "Club", "members": [bob.name, cat.name], "cid": "make"});
+    let group = admin.request("group.create", d).await.unwrap()["group"].clone();
+    let to = format!("g:{}", group.as_str().unwrap());
+    let ring = json!({"to": to, "body": "ring", "urgent": true});
+    for (post, control) in [("admins", "all"), ("all", "admins")] {
+        let d = json!({"group": group, "post": post, "control": control});
+        assert_eq!(member.refused("group.update", d.clone()).await, "forbidden");
+        admin.request("group.update", d).await.unwrap();
+        assert_eq!(member.request("signal", ring.clone()).await.unwrap()["told"], 1);
+    }
+    let text = json!({"to": to, "cid": "c", "kind": "call", "body": "!", "urgent": true});
+    member.request("send", text).await.unwrap();
+    let text = json!({"to": to, "cid": "c", "kind": "text", "body": "!", "urgent": true});
+    admin.request("send", text).await.unwrap();
+    assert_eq!(service.wait(&cat, 1).await[0].body["message_kind"], "text");
+    admin.request("signal", ring).await.unwrap();
+    assert_eq!(service.wait(&cat, 2).await[1].body["kind"], "signal");
+}
+
+#[tokio::test]
 async fn an_urgent_message_wakes_sleeping_devices_at_once() {
     let (service, settings) = Service::start(Duration::from_secs(600));
     let cluster = Cluster::with(ROOKERY, 3, &settings).await;

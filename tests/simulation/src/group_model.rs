@@ -122,6 +122,10 @@ impl GroupModel {
             EntryKind::Receipt { delivered, read, .. } => {
                 return self.told(user, *delivered, *read);
             }
+            EntryKind::ReceiptWithExpired { delivered, read, expired, .. } => {
+                expired.iter().for_each(|(_, last)| self.check_unaddressed(user, last));
+                return self.told(user, *delivered, *read);
+            }
             other => panic!("not a group entry: {other:?}"),
         };
         let known = self.order.entry(seq).or_insert_with(|| fact.clone());
@@ -159,6 +163,14 @@ impl GroupModel {
         }
     }
 
+    /// No message expires in a run, so a range ends just before the addition of another member.
+    fn check_unaddressed(&self, sender: &UserId, last: Seq) {
+        if let Some(next) = self.order.get(&(last.0 + 1)) {
+            let is_addition = matches!(next, Fact::Change(_, News::Added { .. }));
+            assert!(is_addition, "a message of {sender} up to {last} expired too early");
+        }
+    }
+
     /// Returns the current members, each with the sequence number of the entry that added them.
     ///
     /// Ignores entries after the first unknown one. A new member receives later entries, possibly
@@ -185,7 +197,7 @@ impl GroupModel {
                 }
                 News::Removed(users) => members.retain(|user, _| !users.contains(user)),
                 News::Left => members.retain(|user, _| user != by),
-                News::Updated { .. } | News::Configured { .. } | News::Role { .. } => {}
+                _ => {}
             }
         }
         members

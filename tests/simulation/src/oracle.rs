@@ -223,7 +223,7 @@ impl Oracle {
             EntryKind::Receipt { by: Some(by), delivered, read, .. } => {
                 self.receipt(user.clone(), by.clone(), *delivered, *read);
             }
-            EntryKind::Expired { .. } | EntryKind::ReceiptWithExpired { .. } => {
+            EntryKind::Expired { .. } | EntryKind::ReceiptWithExpired { by: Some(_), .. } => {
                 panic!("a message expired too early")
             }
             EntryKind::Referred { .. } | EntryKind::ReferredSilent { .. } => {
@@ -235,7 +235,9 @@ impl Oracle {
                 self.group_model().saw(user, &entry.what);
             }
             EntryKind::Read { .. } | EntryKind::Erased { .. } => {}
-            EntryKind::Receipt { by: None, .. } | EntryKind::Group { .. } => {
+            EntryKind::Receipt { by: None, .. }
+            | EntryKind::ReceiptWithExpired { by: None, .. }
+            | EntryKind::Group { .. } => {
                 self.group_model().saw(user, &entry.what);
             }
         }

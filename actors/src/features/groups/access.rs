@@ -1,10 +1,11 @@
-//! Group access: members who can post, and the link by which users can join.
+//! Group access: members who can post or call, and the link by which users can join.
 //!
 //! The group stores only a hash of the link's secret. A new link replaces the previous one.
 
 use serde::{Deserialize, Serialize};
 
 use super::Group;
+use super::link_terms::LinkTerms;
 use crate::ids::UserId;
 use crate::message::Refusal;
 use crate::message::group::{Access, LinkHash, MEMBERS_MAX, News, Posters};
@@ -22,9 +23,21 @@ pub struct AccessRules {
     /// Users whom an admin has removed since the link was created, the newest last. The link does
     /// not let them in again.
     pub(super) removed: TrackedQueue<UserId>,
+    /// Members who can set timers, pin messages and start calls. Only level 6 stores it.
+    #[serde(skip)]
+    pub(super) control: Posters,
+    /// Terms of the link. Only level 6 stores them.
+    #[serde(skip)]
+    pub(super) terms: Option<LinkTerms>,
 }
 
 impl AccessRules {
+    /// Returns the fields that the encoding leaves out, if one of them is set.
+    pub(crate) fn parts_of_level_6(&self) -> Option<impl Serialize> {
+        (self.control != Posters::All || self.terms.is_some())
+            .then_some((self.control, &self.terms))
+    }
+
     /// Records that users were removed by an admin.
     pub(super) fn removed(&mut self, users: &[UserId]) {
         if self.link.is_some() {
@@ -59,6 +72,11 @@ impl Group {
         self.access.posters == Posters::All || is_admin()
     }
 
+    /// Returns whether a member can start calls, and so make devices ring.
+    pub(crate) fn may_call(&self, user: &UserId) -> bool {
+        self.may_post(user) && (self.access.control == Posters::All || self.is_admin(user))
+    }
+
     /// Replaces the link, or ends it. Only for admins. A repeated request changes nothing.
     pub fn set_link(&mut self, by: &UserId, link: Option<LinkHash>) -> Result<(), Refusal> {
         let member = self.members.get(by).ok_or(Refusal::NotAMember)?;
@@ -66,8 +84,8 @@ impl Group {
             return Err(Refusal::NotAnAdmin);
         }
         if self.access.link != link {
+            self.end_link();
             self.access.link = link;
-            self.access.removed = TrackedQueue::NEW;
         }
         Ok(())
     }
@@ -75,6 +93,7 @@ impl Group {
     /// Ends the link, for an operator.
     pub fn end_link(&mut self) {
         (self.access.link, self.access.removed) = (None, TrackedQueue::NEW);
+        self.access.terms = None;
     }
 
     /// Returns the title, if users can join by this link. A link ends with the last member.

@@ -81,6 +81,15 @@ impl Group {
                 self.check_invited(user, *invited_at)?;
                 self.plan_of_member(by, &Call::Add(vec![user.clone()]))
             }
+            Call::Control { title, icon, status, posters, control } => {
+                self.members.get(by).ok_or(Refusal::NotAMember)?;
+                self.is_admin(by).then_some(()).ok_or(Refusal::NotAnAdmin)?;
+                let others = Call::update([title, icon, status].map(Clone::clone), *posters, None);
+                let mut plan = others.map_or(Ok(Vec::new()), |call| self.plan(by, &call))?;
+                let is_new = self.access.control != *control;
+                plan.extend(is_new.then(|| (by.clone(), News::Control(*control))));
+                Ok(plan)
+            }
             Call::Appoint => {
                 let member = self.members.get(by).ok_or(Refusal::NoSuchMember)?;
                 let news = News::Role { user: by.clone(), admin: true };
@@ -155,8 +164,11 @@ impl Group {
                 }
                 mine(News::Role { user: user.clone(), admin: *to })
             }
-            // Invariant: `Link` causes no entry, and `plan` has handled the others.
+            // Invariant: the mailbox handles the commands about the link, and `plan` the others.
             Call::Link(_)
+            | Call::OpenLink { .. }
+            | Call::AdmitAccount(_)
+            | Call::Control { .. }
             | Call::Join(_)
             | Call::Enter { .. }
             | Call::Admit { .. }
@@ -228,7 +240,8 @@ impl Group {
     /// they still receive the change.
     pub fn after(&mut self, by: &UserId, news: &News) {
         match news {
-            News::Created { .. } | News::Added { .. } => {}
+            News::Created { .. } | News::Added { .. } | News::Link(_) => {}
+            News::Control(control) => self.access.control = *control,
             News::Updated { title, icon, status }
             | News::Configured { title, icon, status, .. } => {
                 if let News::Configured { posters, .. } = news {

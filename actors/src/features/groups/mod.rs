@@ -27,6 +27,7 @@ mod commands;
 mod encryption;
 mod expired;
 mod former_members;
+mod link_terms;
 mod receipts;
 mod refusals;
 mod removals;
@@ -47,7 +48,9 @@ use crate::features::request::{propose, reply, requests};
 use crate::ids::{GroupId, Seq, ShardId, Timestamp, UserId, shard_of};
 use crate::message::Refusal;
 use crate::message::gaps::SeqRanges;
-use crate::message::group::{Access, Call, Info, LinkHash, Progress};
+use crate::message::group::{
+    Access, CONTROL_LEVEL, Call, Details, Info, LinkHash, LinkState, Progress, Receipts,
+};
 use crate::message::privacy::BlockList;
 use crate::message::sign_in::Refused;
 use crate::mutant::{Mutant, is_planted};
@@ -59,6 +62,7 @@ pub(crate) use self::blocks::BLOCKED_RECEIPTS_LEVEL;
 pub use self::blocks::Blocks;
 pub use self::encryption::ENCRYPTION_LEVEL;
 pub use self::former_members::FormerMembers;
+pub(crate) use self::receipts::DueReceipt;
 pub use self::receipts::SenderLookup;
 pub use self::removals::Removals;
 pub(crate) use self::stored_form::Positions;
@@ -71,16 +75,35 @@ requests! {
     ChangeGroup { by: UserId, call: Box<Call> } -> (), to Group, level call.level(),
         |view| propose(Change::Group { by, call, epoch: view.epoch });
 
-    /// Gets the description and the members, for the member `by`.
-    GetGroup { by: UserId } -> (GroupId, Box<Info>, Access), to Group, level 1, |view| {
+    /// Gets the description, the members and the settings, for the member `by`.
+    DescribeGroup { by: UserId } -> Details, to Group, level 1, |view| {
         let (id, group) = view.known()?.owner.group().zip(view.group).ok_or(Refusal::NotFound)?;
-        reply((id, group.info(&by)?.into(), group.access()))
+        let details = Details::new(id, group.info(&by)?.into(), group.access());
+        let link_ends_at = group.link_state().and_then(|link| link.expires_at);
+        reply(Details { control: group.access.control, link_ends_at, ..details })
     };
 
-    /// Gets the progress and the expired messages of each member, for the member `by`.
-    GetProgress { by: UserId } -> Vec<(Progress, SeqRanges)>, to Group, level 1, |view| {
+    /// Like `DescribeGroup`, without the settings of level 6.
+    GetGroup { by: UserId } -> (GroupId, Box<Info>, Access), to Group, level 1;
+
+    /// Gets the receipts of each member, for the member `by`.
+    ListReceipts { by: UserId } -> Vec<Receipts>, to Group, level 1, |view| {
         view.known()?;
-        reply(view.group.ok_or(Refusal::NotFound)?.progress_with_expired(&by)?)
+        let group = view.group.ok_or(Refusal::NotFound)?;
+        let with_start = |(progress, expired): (Progress, SeqRanges)| {
+            Receipts { since: group.joined.get(&progress.user).copied(), progress, expired }
+        };
+        reply(group.progress_with_expired(&by)?.into_iter().map(with_start).collect())
+    };
+
+    /// Like `ListReceipts`, without the start of each membership.
+    GetProgress { by: UserId } -> Vec<(Progress, SeqRanges)>, to Group, level 1;
+
+    /// Gets the title and the link. A link ends with the last member.
+    GetGroupLink {} -> Box<(Box<str>, Option<LinkState>)>, to Group, level CONTROL_LEVEL, |view| {
+        view.live()?.any()?;
+        let group = view.group.ok_or(Refusal::NotFound)?;
+        reply((group.title.clone(), group.link_state().filter(|_| group.size() > 0)).into())
     };
 
     /// Gets the title, if the group's link has this hash.

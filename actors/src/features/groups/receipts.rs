@@ -1,6 +1,6 @@
 //! Group receipts: track the members' progress and find the senders that must get a receipt.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Group, Member, Roster, Watermarks};
 use crate::ids::{Seq, UserId};
@@ -49,6 +49,18 @@ impl Index {
 /// excludes the first argument and includes the second.
 pub type SenderLookup<'a> = &'a dyn Fn(Seq, Seq) -> Vec<(UserId, Seq)>;
 
+/// Senders who get a receipt, each with the oldest message that it passes for the first time.
+type Senders = BTreeMap<UserId, Seq>;
+
+/// Receipt for one sender.
+pub(crate) struct DueReceipt {
+    pub(crate) to: UserId,
+    /// Progress of all other people.
+    pub(crate) marks: Watermarks,
+    /// Messages that the progress passes only because all these people have joined later.
+    pub(crate) unaddressed: Option<(Seq, Seq)>,
+}
+
 impl Group {
     /// Rebuilds the indexes after the group was decoded.
     pub(crate) fn restore_index(&mut self) {
@@ -81,19 +93,36 @@ impl Group {
     /// Returns the senders that must get a receipt after a change, with the progress of all other
     /// people. Each progress is reported once.
     pub fn due_receipts(&mut self, posts: SenderLookup<'_>) -> Vec<(UserId, Watermarks)> {
-        let mut senders = BTreeSet::new();
+        self.sweep_receipts(posts).into_iter().map(|due| (due.to, due.marks)).collect()
+    }
+
+    /// Like `due_receipts`, with the messages that had none of these people as a recipient.
+    pub(crate) fn sweep_receipts(&mut self, posts: SenderLookup<'_>) -> Vec<DueReceipt> {
+        let mut senders = Senders::new();
         for kind in KINDS {
             self.sweep(kind, posts, &mut senders);
         }
-        let receipts = senders.into_iter().filter_map(|user| {
+        let receipts = senders.into_iter().filter_map(|(user, oldest)| {
             let delivered = lowest_except(&self.index.delivered, &user)?;
             let read = lowest_except(&self.index.read, &user)?;
             let is_told = self.has(&user) && !self.is_blocked(&user);
-            is_told.then_some((user, Watermarks { delivered, read }))
+            let unaddressed = self.before_all_others(&user, oldest);
+            let marks = Watermarks { delivered, read };
+            is_told.then_some(DueReceipt { to: user, marks, unaddressed })
         });
         let mut receipts: Vec<_> = receipts.collect();
-        receipts.extend(self.due_to_blocked_senders());
+        let blocked = self.due_to_blocked_senders().into_iter();
+        receipts.extend(blocked.map(|(to, marks)| DueReceipt { to, marks, unaddressed: None }));
         receipts
+    }
+
+    /// Returns the range from a message up to the first entry that has added another present person.
+    /// `None` if one of them was a member at that message.
+    fn before_all_others(&self, sender: &UserId, message: Seq) -> Option<(Seq, Seq)> {
+        let others = self.joined.iter().filter(|(user, _)| *user != sender && !self.is_bot(user));
+        let mut starts = others.map(|(_, since)| (*since > message).then_some(*since));
+        let first = starts.try_fold(Seq(u64::MAX), |first, since| Some(first.min(since?)))?;
+        (first.0 < u64::MAX).then(|| (message, Seq(first.0 - 1)))
     }
 
     /// Returns a range that covers the lookups of `due_receipts` after any change.
@@ -126,7 +155,10 @@ impl Group {
         ranges
     }
 
-    fn sweep(&mut self, kind: Kind, posts: SenderLookup<'_>, senders: &mut BTreeSet<UserId>) {
+    fn sweep(&mut self, kind: Kind, posts: SenderLookup<'_>, senders: &mut Senders) {
+        let mut pass = |user: UserId, seq: Seq| {
+            senders.entry(user).and_modify(|oldest| *oldest = seq.min(*oldest)).or_insert(seq);
+        };
         let mut lowest = (kind.set)(&self.index).iter();
         let Some((mut low, last)) = lowest.next().cloned() else {
             return;
@@ -145,7 +177,7 @@ impl Group {
         if low > from {
             for (user, seq) in posts(from, low) {
                 if self.members.get(&user).is_some_and(|member| kind.mark(member.ahead) < seq) {
-                    senders.insert(user);
+                    pass(user, seq);
                 }
             }
         }
@@ -154,8 +186,8 @@ impl Group {
             && let Some(member) = self.members.get_mut(&last)
         {
             let from = std::mem::replace((kind.of)(&mut member.ahead), next).max(low);
-            if posts(from, next).iter().any(|(user, _)| *user == last) {
-                senders.insert(last);
+            if let Some((user, seq)) = posts(from, next).into_iter().find(|it| it.0 == last) {
+                pass(user, seq);
             }
         }
     }

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::blocks::OpenMessages;
 use super::bots::GroupBots;
+use super::link_terms::LinkTerms;
 use super::{Group, Member, Watermarks};
 use crate::ids::{Seq, Timestamp, UserId};
 use crate::message::gaps::SeqRanges;
@@ -32,7 +33,9 @@ pub(crate) struct Attributes {
     meaning: u64,
     shards: u16,
     posters: Posters,
+    control: Posters,
     link: Option<LinkHash>,
+    terms: Option<LinkTerms>,
     is_encrypted: bool,
     bots: GroupBots,
 }
@@ -55,12 +58,13 @@ impl Group {
     /// Restores a group without its collections. `restore_index` must follow when they are filled.
     pub(crate) fn from_parts(positions: &Positions, attributes: Attributes) -> Self {
         let Attributes { title, icon, status, created_at, meaning, shards, .. } = attributes;
-        let Attributes { posters, link, is_encrypted, bots, .. } = attributes;
+        let Attributes { posters, control, link, terms, is_encrypted, bots, .. } = attributes;
         let Positions { reported, referred, newest_expired, joined_total } = *positions;
         let empty = Self::empty(title, created_at, meaning, shards);
         let mut group =
             Self { icon, status, joined_total, reported, referred, is_encrypted, bots, ..empty };
         (group.access.posters, group.access.link) = (posters, link);
+        (group.access.control, group.access.terms) = (control, terms);
         group.expired.newest = newest_expired;
         group
     }
@@ -83,7 +87,9 @@ impl Group {
             meaning: self.meaning,
             shards: self.shards,
             posters: self.access.posters,
+            control: self.access.control,
             link: self.access.link,
+            terms: self.access.terms.clone(),
             is_encrypted: self.is_encrypted,
             bots: self.bots.clone(),
         }

@@ -13,6 +13,12 @@ use crate::message::group::LinkHash;
 pub struct InvitationId(u64);
 
 impl InvitationId {
+    /// Returns the id of the invitation or link with this hash.
+    #[must_use]
+    pub fn of(hash: LinkHash) -> Self {
+        Self(u64::from_be_bytes(std::array::from_fn(|at| hash.0[at])))
+    }
+
     /// Parses the hexadecimal form.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
@@ -84,7 +90,7 @@ impl Invitation {
     /// Returns the public id.
     #[must_use]
     pub fn id(&self) -> InvitationId {
-        InvitationId(u64::from_be_bytes(std::array::from_fn(|at| self.hash.0[at])))
+        InvitationId::of(self.hash)
     }
 
     /// Returns the progress of a user, if the user has a use.

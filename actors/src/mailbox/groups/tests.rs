@@ -160,7 +160,8 @@ impl Bench {
     /// Returns the newest receipt that a user got: delivered and read.
     fn told(&self, who: &str) -> (u64, u64) {
         let ticks = |what: &EntryKind| match what {
-            EntryKind::Receipt { by: None, delivered, read, .. } => Some((delivered.0, read.0)),
+            EntryKind::Receipt { by: None, delivered, read, .. }
+            | EntryKind::ReceiptWithExpired { delivered, read, .. } => Some((delivered.0, read.0)),
             _ => None,
         };
         self.log(who).iter().filter_map(ticks).next_back().unwrap_or_default()

@@ -2,6 +2,8 @@
 
 mod gaps;
 mod idle;
+mod newcomers;
+mod scene;
 
 use std::sync::Arc;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use actors::ids::{Conversation, DeviceId, Epoch, GroupId, MessageId, Number, Seq, Timestamp};
 use actors::message::gaps::SeqRanges;
-use actors::message::group::{Access, Info, News, Posters, Progress};
+use actors::message::group::{Access, Details, Info, News, Posters, Progress};
 use actors::message::people::{AccountPart, Permitted, Profile, Settings};
 use actors::message::privacy::Options;
 use actors::message::{
@@ -135,7 +135,8 @@ fn group_bodies() -> Vec<GroupBody> {
         let members = vec![(ann.clone(), true), (bob.clone(), false)];
         let info = Info { title: "Club".into(), icon, status, members, created_at: Timestamp(7) };
         let access = Access { posters, has_link: text.is_some(), is_encrypted: text.is_some() };
-        GroupBody::Info(group(), Box::new(info), access, [(ann.clone(), "Ann".into())].into())
+        let details = Details::new(group(), info.into(), access);
+        GroupBody::Info(details.into(), [(ann.clone(), "Ann".into())].into())
     };
     let link = |url: Option<&str>| {
         GroupBody::Link(Box::new(GroupLink { secret: "S".into(), url: url.map(Into::into) }))
@@ -148,10 +149,10 @@ fn group_bodies() -> Vec<GroupBody> {
         link(Some("https://a.example/#S")),
         GroupBody::List(Vec::new()),
         GroupBody::List(vec![(group(), "A".into(), true), (group(), "B".into(), false)]),
-        GroupBody::Receipts(vec![(
-            Progress { user: ann.clone(), delivered: Seq(4), read: Seq(3) },
-            SeqRanges::default(),
-        )]),
+        GroupBody::Receipts(vec![
+            (Progress { user: ann.clone(), delivered: Seq(4), read: Seq(3) }, SeqRanges::default())
+                .into(),
+        ]),
     ]
 }
 

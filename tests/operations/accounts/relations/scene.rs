@@ -164,7 +164,8 @@ impl<'a> Scene<'a> {
         let group = text(&self.phone.request("group.create", d).await.unwrap()["group"]);
         let link = self.phone.request("group.link", json!({"group": group, "on": true})).await;
         let d = json!({"groups": [group], "uses": 9, "note": PRIVATE});
-        let invitation = self.post(&self.users[0], "/v1/invitations", d).await;
+        let invitation = self.post(&self.users[0], "/v1/invitations", d.clone()).await;
+        let another = self.post(&self.users[0], "/v1/invitations", d).await;
         let d = json!({"group": group, "users": [self.users[5].name]});
         self.phone.request("group.remove", d).await.unwrap();
         let conv = format!("g:{group}");
@@ -172,7 +173,8 @@ impl<'a> Scene<'a> {
         self.phone.event("sent").await;
         for (user, ev) in self.users[3..6].iter().zip(["message", "message", "group"]) {
             let mut socket = Socket::login(&self.cluster.first_url(), &user.token, "pc").await;
-            while socket.event(ev).await["d"]["change"] == "created" {}
+            while socket.event(ev).await["d"]["change"].as_str().is_some_and(|it| it != "removed") {
+            }
         }
         self.values.extend([
             ("group", group),
@@ -181,6 +183,7 @@ impl<'a> Scene<'a> {
             ("link", text(&link.unwrap()["secret"])),
             ("invitation", text(&invitation["secret"])),
             ("invitations", text(&invitation["id"])),
+            ("groups", text(&another["id"])),
         ]);
     }
 

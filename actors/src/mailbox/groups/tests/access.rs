@@ -89,8 +89,8 @@ fn a_link_lets_users_join_until_it_is_replaced_or_ended() {
     assert_eq!(club.call("bob", &Call::Join(OTHER)), Err(Refusal::NotFound));
     club.call("bob", &Call::Join(LINK)).unwrap();
     club.call("bob", &Call::Join(LINK)).unwrap();
-    assert_eq!(club.places("ann"), [1, 2], "joining again changes nothing");
-    assert_eq!(club.places("bob"), [2]);
+    assert_eq!(club.places("ann"), [1, 2, 3], "joining again changes nothing");
+    assert_eq!(club.places("bob"), [3]);
     assert_eq!(club.members()[2], (user("bob"), false));
     club.call("ann", &Call::Link(Some(OTHER))).unwrap();
     for who in ["bob", "cat"] {
@@ -170,7 +170,7 @@ fn an_operator_appoints_expels_and_closes_and_can_repeat_each() {
     }
     let members = club.group.group().unwrap().info(&user("bob")).unwrap().members;
     assert_eq!(members, [(user("bob"), true), (user("cat"), true)]);
-    assert_eq!(club.places("bob"), [1, 2, 3, 4]);
+    assert_eq!(club.places("bob"), [1, 2, 3, 4, 5]);
     let enter = Call::Enter { title: "Club".into(), invited_at: Timestamp(0) };
     for call in [Call::Join(LINK), enter] {
         assert_eq!(club.call("ann", &call), Err(Refusal::Removed));
