@@ -243,6 +243,18 @@ impl Conversation {
         Some(self.note(text))
     }
 
+    /// Returns a line about a change of the group's link, or of its setting `control`.
+    pub(super) fn access_changed(&mut self, change: &serde_json::Value) -> Option<String> {
+        let step = match (change["link"].as_bool(), change["control"].as_str()) {
+            (Some(true), _) => "turned on the link",
+            (Some(false), _) => "turned off the link",
+            (None, Some("admins")) => "allowed only admins to call, pin and set timers",
+            (None, Some("all")) => "allowed everyone to call, pin and set timers",
+            _ => return None,
+        };
+        Some(self.note(format!("{} {step}", change["by"].as_str()?)))
+    }
+
     pub(super) fn seen(&mut self, online: bool, last_seen_ms: Option<u64>) {
         self.online = Some(online);
         if !online {

@@ -296,6 +296,7 @@ impl Chat {
                 line.filter(|_| conv == self.conversation.conv)
             }
             Event::Group { change, .. } => self.changed(&change),
+            Event::Other { ev, d, .. } if ev == "group" => self.access_changed(&d),
             Event::Expired { expired, .. } => {
                 let text = format!("message {} has expired: no device fetched it", expired.seq);
                 let line = self.of(&expired.conv).note(text);
@@ -371,6 +372,12 @@ impl Chat {
         let name = self.of(&change.conv).name().to_owned();
         let text = format!("{} added you to “{name}”: open it with /to {}", change.by, change.conv);
         Some(self.conversation.note(text))
+    }
+
+    fn access_changed(&mut self, change: &serde_json::Value) -> Option<String> {
+        let conv = change["conv"].as_str()?;
+        let line = self.of(conv).access_changed(change)?;
+        self.line(conv, line)
     }
 
     /// Returns one line about new messages in other conversations.

@@ -70,7 +70,8 @@ pub enum Event {
     Expired { n: u64, expired: Expired },
     /// Message that was erased for everyone.
     Erased { n: u64, erased: Erased },
-    /// Numbered event that this version of the client does not know.
+    /// Numbered event that this version of the client does not know. An event `group` about `control` or
+    /// `link` arrives here, too.
     Other { n: u64, ev: String, d: Value },
     /// Frame that the client could not decode and has skipped. Without a number `n`, it was a reply
     /// or an event that may be lost.

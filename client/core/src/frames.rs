@@ -19,7 +19,7 @@ use self::fields::{Fields, Name};
 pub(super) use self::outline::outline;
 use super::bookmark::{Bookmark, EventMarks};
 use super::expired_ranges::Range;
-use super::protocol::{Change, Entry, Fault, Frame, Letter, Reply, Request, Signal};
+use super::protocol::{Change, Entry, Fault, Frame, Letter, News, Reply, Request, Signal};
 
 /// Encoding of frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -315,6 +315,7 @@ impl Flat {
             // Group changes are rare and have other fields. So they are decoded a second time.
             Some(n) if matches!(name, Name::Group) => {
                 let change = parse::<DOnly<Change>>(bytes, format).ok();
+                let change = change.filter(|change| has_known_fields(&change.d));
                 change.map(|change| Frame::Entry { n, entry: Entry::Group(change.d) })
             }
             Some(n) => fields.entry(name).map(|entry| Frame::Entry { n, entry }),
@@ -325,6 +326,11 @@ impl Flat {
             None => parse::<Whole>(bytes, format)?.into_frame(),
         }
     }
+}
+
+/// Returns whether [`News`] tells what has changed. The application gets other changes with all fields.
+const fn has_known_fields(change: &Change) -> bool {
+    !matches!(change.news, News::Updated { title: None, icon: None, status: None, post: None })
 }
 
 #[cfg(test)]
@@ -380,7 +386,7 @@ mod tests {
 
     #[test]
     fn group_changes_are_decoded_even_if_their_type_is_unknown() {
-        use crate::protocol::{News, Role};
+        use crate::protocol::Role;
         let change = |rest: &str| {
             let head =
                 r#"{"n":8,"ev":"group","d":{"conv":"g:x","seq":3,"at":9,"by":"a","later":[1]"#;
@@ -397,6 +403,10 @@ mod tests {
         let role = change(r#""change":"role","user":"b","role":"moderator""#);
         assert_eq!(role.news, News::Role { user: "b".into(), role: Role::Member });
         assert_eq!(change(r#""change":"left""#).news, News::Left);
+        let link = r#"{"n":8,"ev":"group","d":{"conv":"g:x","seq":3,"by":"a","change":"updated","link":true}}"#;
+        assert!(
+            matches!(read(link), Frame::Entry { entry: Entry::Other { d, .. }, .. } if d["link"] == true)
+        );
         let merged = change(r#""change":"merged","with":"g:y""#);
         assert_eq!((merged.seq, merged.news), (3, News::Other));
     }

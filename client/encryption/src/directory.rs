@@ -66,6 +66,8 @@ pub(super) struct GroupDescription {
     members: Vec<Member>,
     #[serde(default)]
     post: Posters,
+    #[serde(default)]
+    control: Posters,
     /// Whether the group has had an encrypted message.
     #[serde(default)]
     pub(super) encrypted: bool,
@@ -90,7 +92,11 @@ impl GroupDescription {
     pub(super) fn teach(&self, rules: &mut Rules, conv: &str) {
         let admins = self.members.iter().filter(|member| member.role == "admin");
         let admins = admins.map(|member| member.user.clone()).collect();
-        rules.learn_roles(conv, admins, self.post == Posters::Admins);
+        rules.learn_permissions(
+            conv,
+            admins,
+            [self.post, self.control].map(|it| it == Posters::Admins),
+        );
     }
 
     pub(super) fn lets_post(&self, user: &str) -> bool {

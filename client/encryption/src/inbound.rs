@@ -101,6 +101,10 @@ impl EncryptionState {
                 self.load_roles(&change.conv).await;
                 Protection::None
             }
+            Event::Other { n, ev, d } if ev == "group" => {
+                self.follow_control(d, *n);
+                Protection::None
+            }
             other => {
                 self.follow_connection(other).await;
                 Protection::None

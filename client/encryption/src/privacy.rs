@@ -12,6 +12,8 @@ const USERS_MAX: usize = 100;
 #[derive(Default, Deserialize)]
 struct Strangers {
     users: Vec<String>,
+    /// Set on a server without message requests, where `users` is empty.
+    non_contacts: Option<Vec<String>>,
 }
 
 impl EncryptionState {
@@ -26,7 +28,8 @@ impl EncryptionState {
         for part in asked.chunks(USERS_MAX) {
             let path = format!("/v1/strangers?users={}", part.join(","));
             let found = self.directory.call::<Strangers>(Method::GET, &path, None).await;
-            strangers.extend(if_supported(found)?.unwrap_or_default().users);
+            let Strangers { users, non_contacts } = if_supported(found)?.unwrap_or_default();
+            strangers.extend(non_contacts.unwrap_or(users));
         }
         self.change(|rules| rules.learn_privacy(users, &blocked, &strangers, self.now()))
     }

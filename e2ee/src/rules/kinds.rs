@@ -8,6 +8,8 @@ pub(super) enum Senders {
     Members,
     /// Members who can post.
     Posters,
+    /// Posters, unless the group keeps this for its admins.
+    Controllers,
     Admins,
     /// A user to their own devices.
     Oneself,
@@ -30,7 +32,7 @@ impl Kind {
     pub(super) fn of(name: &str) -> Self {
         let is_silent = name.starts_with('.');
         let (senders, is_encrypted_only) = match name {
-            ".timer" | ".pin" => (Senders::Posters, false),
+            ".timer" | ".pin" => (Senders::Controllers, false),
             ".history" | ".shared" => (Senders::Admins, true),
             ".press" | ".answer" | ".addressed" | ".erase-request" => (Senders::Members, true),
             ".nicknames" => (Senders::Oneself, true),

@@ -24,6 +24,10 @@ pub enum RoleChange<'a> {
     AdminsPost,
     /// All members can post.
     AllPost,
+    /// Only admins can set timers and pin messages.
+    AdminsControl,
+    /// All who can post can set timers and pin messages.
+    AllControl,
     /// This member has become an admin.
     Promoted(&'a str),
     /// This user has become a plain member.
@@ -51,6 +55,8 @@ pub(super) struct Roles {
     /// Missing while the roles are unknown.
     admins: Option<BTreeSet<String>>,
     only_admins_post: bool,
+    /// Missing in the state of version 0.6.0, which has ignored that setting.
+    only_admins_control: Option<bool>,
     /// Whether delivery has skipped events, which can have changed the roles.
     is_doubted: bool,
     /// Users whose last event is a removal, the newest last.
@@ -72,8 +78,9 @@ impl Roles {
     }
 
     fn rights(&self, user: &str) -> Rights {
+        let is_restricted = self.only_admins_post || self.only_admins_control == Some(true);
         match &self.admins {
-            Some(admins) if !admins.contains(user) && self.only_admins_post => Rights::Reader,
+            Some(admins) if !admins.contains(user) && is_restricted => Rights::Reader,
             Some(admins) if !admins.contains(user) => Rights::Poster,
             _ => Rights::Admin,
         }
@@ -87,6 +94,7 @@ pub(super) enum Rights {
     #[default]
     Admin,
     Poster,
+    /// Member who can set no timer and pin nothing.
     Reader,
 }
 
@@ -95,8 +103,8 @@ impl Rights {
         match kind.senders {
             // Nodes judge visible kinds, and never by outdated roles.
             _ if kind.outer != SILENT => true,
-            Senders::Members => true,
-            Senders::Posters => self != Self::Reader,
+            Senders::Members | Senders::Posters => true,
+            Senders::Controllers => self != Self::Reader,
             Senders::Admins | Senders::Oneself => self == Self::Admin,
         }
     }
@@ -133,9 +141,12 @@ impl Rules {
             RoleChange::Created(by) => {
                 roles.forget();
                 roles.admins = Some([by.to_owned()].into());
+                roles.only_admins_control = Some(false);
             }
             RoleChange::AdminsPost => roles.only_admins_post = true,
             RoleChange::AllPost => roles.only_admins_post = false,
+            RoleChange::AdminsControl => roles.only_admins_control = Some(true),
+            RoleChange::AllControl => roles.only_admins_control = Some(false),
             RoleChange::Promoted(user) => roles.set_admin(user, true),
             RoleChange::Demoted(user) => roles.set_admin(user, false),
             // A user gets no changes while outside the group.
@@ -159,7 +170,9 @@ impl Rules {
     /// present, so it is never due while events wait.
     #[must_use]
     pub fn lacks_roles(&self, conv: &str) -> bool {
-        let is_known = |roles: &Roles| roles.admins.is_some() && !roles.is_doubted;
+        let is_known = |roles: &Roles| {
+            roles.admins.is_some() && roles.only_admins_control.is_some() && !roles.is_doubted
+        };
         conv.starts_with("g:")
             && self.live_since.is_some()
             && !self.roles.groups.get(conv).is_some_and(is_known)
@@ -167,11 +180,22 @@ impl Rules {
 
     /// Takes the admins of a group, and whether only they can post, as the nodes describe it.
     pub fn learn_roles(&mut self, conv: &str, admins: Vec<String>, only_admins_post: bool) {
+        self.learn_permissions(conv, admins, [only_admins_post, false]);
+    }
+
+    /// Like [`Rules::learn_roles`]. Takes whether the settings `post` and `control` are `admins`.
+    pub fn learn_permissions(
+        &mut self,
+        conv: &str,
+        admins: Vec<String>,
+        [post, control]: [bool; 2],
+    ) {
         if self.lacks_roles(conv) {
             let roles = self.roles.groups.entry(conv.to_owned()).or_default();
             roles.n = roles.n.max(self.log.n);
             roles.admins = Some(admins.into_iter().collect());
-            (roles.only_admins_post, roles.is_doubted) = (only_admins_post, false);
+            (roles.only_admins_post, roles.only_admins_control) = (post, Some(control));
+            roles.is_doubted = false;
         }
     }
 
