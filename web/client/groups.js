@@ -55,10 +55,13 @@ export class GroupTalk extends Talk {
     await requestAbout(this, "group.update", changes);
   }
 
-  /** @returns {ReturnType<rookery.GroupTalk["link"]>} */
-  async link(on = true) {
-    const link = await requestAbout(this, "group.link", { on });
-    // No event reports a change of the link.
+  /** @param {boolean} on @param {{ days?: number }} terms @returns {ReturnType<rookery.GroupTalk["link"]>} */
+  async link(on = true, { days } = {}) {
+    const link =
+      on && days !== undefined
+        ? await this.chat.call("POST /v1/groups/{group}/link", { group: this.conv.slice(2), days })
+        : await requestAbout(this, "group.link", { on });
+    // Below level 6, no event reports a change of the link.
     this.group.set({ ...this.group.value, link: on });
     return on ? link : undefined;
   }

@@ -2,12 +2,13 @@
 //
 // The nodes know the user's contacts, so all devices agree. A device asks them before a conversation enters its list, and
 // stores the requests in the table `requests`. It asks about those again when it connects, and when the contacts change.
+// A server on which all accounts are known has no requests, but it still has people who are not contacts.
 // `outbox/read-reports.js` withholds their read receipts. `web/chat/requests/` has the screen.
 
 import { Refusal } from "./http.js";
 import { reportRead, unreportedRead } from "./outbox/rows.js";
 
-/** @import { Conv } from "./rookery.js" */
+/** @import { Calls, Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Frame } from "./rules/effects.js" */
 /** @import { Change } from "./storage/data.js" */
@@ -18,6 +19,8 @@ import { reportRead, unreportedRead } from "./outbox/rows.js";
  *   | "share" | "tables" | "user">} Host
  */
 
+/** Key in the table `self`. */
+const ALL_KNOWN = "allKnown";
 /** Maximum number of users in one call. */
 const USERS_MAX = 100;
 /** Time for which messages wait for the answer of a node. All times are in milliseconds. */
@@ -37,6 +40,11 @@ export class Requests {
     this.#chat = chat;
   }
 
+  /** Whether the server has no requests, by its last answer. Undefined before the first one. @returns {boolean | undefined} */
+  get areAllKnown() {
+    return this.#chat.tables.self.get(ALL_KNOWN);
+  }
+
   /** Whether a conversation is a request. @param {Conv} conv */
   has(conv) {
     return !!this.#chat.options.requests && this.#chat.tables.requests.has(conv);
@@ -49,7 +57,22 @@ export class Requests {
 
   /** Whether a message may be sent without an action of the user. It shows that the user is online. @param {Conv} conv */
   async allowsAutomaticMessage(conv) {
-    return this.#chat.privacy.value.lastSeen === "everyone" || !(await this.isWithStranger(conv));
+    const { options, privacy, user } = this.#chat;
+    if (privacy.value.lastSeen === "everyone" || !options.requests || conv[0] === "g" || conv === `u:${user}`)
+      return true;
+    if (this.areAllKnown === false && (await this.isWithStranger(conv))) return false;
+    // That check can have learned of a new setting.
+    return this.areAllKnown === false || !(await this.nonContactsAmong([conv]).catch(() => [conv])).length;
+  }
+
+  /** Whether the user's messages and calls may be a request for the other user, who has never written. @param {Conv} conv */
+  async mayBeUnaccepted(conv) {
+    const { received, past } = this.#chat.messages.summary(conv);
+    if (received || past?.[this.#chat.data.era - 1]?.readUpTo) return false;
+    await this.strangersAmong([conv]).catch(() => {
+      // The last answer stands in.
+    });
+    return !this.areAllKnown;
   }
 
   /** Makes the other user a contact. @param {Conv} conv */
@@ -110,19 +133,33 @@ export class Requests {
     }, RETRY_AFTER);
   }
 
-  /** @param {readonly Conv[]} convs */
-  async strangersAmong(convs) {
+  /** Returns the conversations that are requests. @param {readonly Conv[]} convs */
+  strangersAmong(convs) {
+    return this.#select(convs, ({ users }) => users);
+  }
+
+  /** Returns the conversations with users who are not contacts. @param {readonly Conv[]} convs */
+  nonContactsAmong(convs) {
+    return this.#select(convs, ({ users, non_contacts }) => non_contacts ?? users);
+  }
+
+  /** @param {readonly Conv[]} convs @param {(answer: Calls["GET /v1/strangers"]["ok"]) => readonly string[]} usersIn */
+  async #select(convs, usersIn) {
+    const { data } = this.#chat;
     /** @type {Set<string>} */
-    const strangers = new Set();
+    const selected = new Set();
     for (let from = 0; from < convs.length; from += USERS_MAX) {
       const users = convs.slice(from, from + USERS_MAX).map((conv) => conv.slice(2));
       const answer = await this.#chat.call("GET /v1/strangers", { users: users.join() }).catch((error) => {
         // Older nodes lack this call, and their cluster has no requests.
         if (error.code !== "not_found") throw error;
       });
-      for (const user of answer?.users ?? []) strangers.add(user);
+      for (const user of answer ? usersIn(answer) : []) selected.add(user);
+      const row = !answer || "non_contacts" in answer;
+      if (row !== this.areAllKnown && data === this.#chat.data)
+        void data.commit([{ table: "self", key: ALL_KNOWN, row }]);
     }
-    return convs.filter((conv) => strangers.has(conv.slice(2)));
+    return convs.filter((conv) => selected.has(conv.slice(2)));
   }
 
   /** Makes an ordinary conversation of a request, and sends the withheld read receipt. @param {Conv} conv */

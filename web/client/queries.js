@@ -62,8 +62,10 @@ export async function recipientsOf(chat, { conv, mid = "", from, state }) {
   if (row.seq < (joined?.seq ?? 0) && includes(missed, row.seq)) return;
   const { receipts } = await chat.call("GET /v1/groups/{group}/receipts", { group: conv.slice(2) });
   // The positions of a member start at the addition, so later members would seem to have read the message.
-  const others = new Set([from]);
-  for (const other of await messages.rowsOfKind("group", await messages.keysOfKind("group", conv))) {
+  const others = new Set([from, ...receipts.flatMap(({ user, since = 0 }) => (since > row.seq ? user : []))]);
+  // Below level 6, only the stored lines tell of them.
+  const keys = receipts.some(({ since }) => since === undefined) ? await messages.keysOfKind("group", conv) : [];
+  for (const other of await messages.rowsOfKind("group", keys)) {
     if (other.change?.change === "added" && other.seq > row.seq && isSameEra(other, row))
       other.change.users.forEach((user) => others.add(user));
   }

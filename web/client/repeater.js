@@ -156,7 +156,7 @@ export class Repeater {
     if (!mayShow(privacyState.settings.peek())) return false;
     // Another device can have changed the setting while this one was away.
     const settings = await privacyState.update();
-    return mayShow(settings) && (settings.lastSeen === "everyone" || !(await requests.strangersAmong([conv])).length);
+    return mayShow(settings) && (settings.lastSeen === "everyone" || !(await requests.nonContactsAmong([conv])).length);
   }
 
   /** Returns false if a change must wait for another attempt. @param {Conv} conv @param {readonly string[]} keys */

@@ -46,7 +46,8 @@ export class RoleKeeper {
   #isUnknown(conv) {
     if (conv[0] !== "g") return false;
     const { at, roles } = this.#chat.messages.summary(conv);
-    return !!at && !roles?.admins && this.#refusedAt.get(conv) !== (roles?.n ?? 0);
+    // Version 0.6.0 has stored roles without `control`.
+    return !!at && !(roles?.admins && roles.control) && this.#refusedAt.get(conv) !== (roles?.n ?? 0);
   }
 
   async #run() {
@@ -69,13 +70,17 @@ export class RoleKeeper {
     const chat = this.#chat;
     const { era, position } = chat.data;
     const before = chat.messages.summary(conv).roles?.n ?? 0;
-    const { members, post } = await chat.requestWithRetry("group.info", { group: conv }).catch((error) => {
+    const {
+      members,
+      post,
+      control = "all",
+    } = await chat.requestWithRetry("group.info", { group: conv }).catch((error) => {
       if (!error.retry) this.#refusedAt.set(conv, before);
       throw error;
     });
     if (!position || era !== chat.data.era || chat.link.value.state !== "live") return;
     const admins = members.flatMap(({ user, role }) => (role === "admin" ? user : []));
-    await chat.messages.ingest([{ type: "roles", conv, roles: { n: position.n, admins, post } }], {
+    await chat.messages.ingest([{ type: "roles", conv, roles: { n: position.n, admins, post, control } }], {
       signal: this.#signal,
     });
   }

@@ -368,7 +368,7 @@ export interface Talk {
   vote(message: Message, options: readonly number[]): Promise<void>;
   /** The 20 newest pins, newest first, without deleted messages. Empty for a message request. */
   readonly pins: Live<readonly Pin[]>;
-  /** Pins or unpins a message for everyone. Rejects with `forbidden` in a group where the user cannot post. */
+  /** Pins or unpins a message for everyone. Rejects with `forbidden` in a group that keeps this for its admins. */
   pin(message: Message, on: boolean): Promise<void>;
   /** Marks a message for the user alone, on all devices. */
   star(message: Message, on: boolean): Promise<void>;
@@ -408,10 +408,19 @@ export interface GroupTalk extends Talk {
   add(...users: string[]): Promise<void>;
   remove(...users: string[]): Promise<void>;
   role(user: string, role: "admin" | "member"): Promise<void>;
-  /** `post`: members who can send messages. */
-  update(changes: { title?: string; icon?: string; status?: string; post?: "all" | "admins" }): Promise<void>;
-  /** Creates a link by which users can join, and ends the previous one. With `false`, only ends it. */
-  link(on?: boolean): Promise<{ secret: string; url?: string } | undefined>;
+  /** `post`: members who can send messages. `control`: members who can set timers, pin messages and start calls. */
+  update(changes: {
+    title?: string;
+    icon?: string;
+    status?: string;
+    post?: "all" | "admins";
+    control?: "all" | "admins";
+  }): Promise<void>;
+  /**
+   * Creates a link by which users can join, and ends the previous one. With `false`, only ends it.
+   * A link with `days` expires, and also creates accounts if the server lets the user invite.
+   */
+  link(on?: boolean, terms?: { days?: number }): Promise<{ secret: string; url?: string } | undefined>;
   leave(): Promise<void>;
 }
 
@@ -722,6 +731,8 @@ export interface Group {
   readonly myRole: "admin" | "member" | "gone";
   /** Members who can send messages. */
   readonly post: "all" | "admins";
+  /** `admins` if only they can set timers, pin messages and start calls. `post` can imply that. */
+  readonly control?: "all" | "admins";
   /** Whether users can join by a link. */
   readonly link: boolean;
 }

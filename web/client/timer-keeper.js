@@ -77,7 +77,7 @@ export class TimerKeeper {
     if (!owedBy) return void this.#planned.delete(conv);
     if (!(await record(undefined).finally(() => this.#planned.delete(conv)))) return;
     // Where only admins can post, their devices repeat the setting.
-    if (!permits(roles, chat.user, TIMER)) return;
+    if (!permits(roles, chat.user, TIMER) || !(await chat.requests.allowsAutomaticMessage(conv))) return;
     try {
       await chat.talk(conv).sendTimer(timer);
     } catch (error) {

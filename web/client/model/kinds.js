@@ -3,15 +3,16 @@
 // `docs/protocol/message-kinds.md` has the same table, and a test compares the two.
 
 /**
- * Users who may send a kind. `posters`: members who can post. `oneself`: a user to their own devices.
+ * Users who may send a kind. `posters`: members who can post. `controllers`: posters, unless the group keeps this for its admins.
+ * `oneself`: a user to their own devices.
  *
- * @typedef {"members" | "posters" | "admins" | "oneself"} Senders
+ * @typedef {"members" | "posters" | "controllers" | "admins" | "oneself"} Senders
  */
 
 /** Silent kinds with special rules. @type {ReadonlyMap<string, { senders?: Senders, isEncryptedOnly?: boolean }>} */
 const KINDS = new Map([
-  [".timer", { senders: "posters" }],
-  [".pin", { senders: "posters" }],
+  [".timer", { senders: "controllers" }],
+  [".pin", { senders: "controllers" }],
   [".history", { senders: "admins", isEncryptedOnly: true }],
   [".shared", { senders: "admins", isEncryptedOnly: true }],
   [".press", { isEncryptedOnly: true }],
@@ -35,9 +36,17 @@ export const isEncryptedOnly = (kind) => !!KINDS.get(kind)?.isEncryptedOnly;
 /** @param {string} kind @returns {Senders} */
 export const sendersOf = (kind) => KINDS.get(kind)?.senders ?? (kind[0] === "." ? "members" : "posters");
 
-/** Whether a role permits a kind in a group. @param {string} kind @param {"admin" | "member" | "gone"} role @param {"all" | "admins"} [post] */
-export function maySend(kind, role, post) {
-  const senders = sendersOf(kind);
+/** Settings of a group that restrict its members. @typedef {{ post?: "all" | "admins", control?: "all" | "admins" }} Restrictions */
+
+/** Whether a role permits a kind in a group. @param {string} kind @param {"admin" | "member" | "gone"} role @param {Restrictions} group */
+export const maySend = (kind, role, group) => isAmong(sendersOf(kind), role, group);
+
+/** Whether a role permits starting a call. @param {"admin" | "member" | "gone"} role @param {Restrictions} group */
+export const mayCall = (role, group) => isAmong("controllers", role, group);
+
+/** @param {Senders} senders @param {"admin" | "member" | "gone"} role @param {Restrictions} group */
+function isAmong(senders, role, { post, control }) {
   if (role === "gone" || senders === "oneself") return false;
-  return role === "admin" || senders === "members" || (senders === "posters" && post !== "admins");
+  if (role === "admin" || senders === "members") return true;
+  return post !== "admins" && (senders === "posters" || (senders === "controllers" && control !== "admins"));
 }

@@ -13,6 +13,7 @@ import { TIMER } from "./timer.js";
  * @property {number} n Position from which on the roles hold.
  * @property {string[]} [admins] Missing while the roles are unknown.
  * @property {"all" | "admins"} [post]
+ * @property {"all" | "admins"} [control]
  * @property {string[]} [former] Users whose last event is a removal, the newest last.
  * @property {string[]} [refused] Ids of refused messages, the newest last. The history and other devices can bring them again.
  */
@@ -32,8 +33,8 @@ export const forgotten = (roles) => ({ n: 0, ...(roles?.refused && { refused: ro
  * @returns {Roles}
  */
 export function rolesAfter(roles, event, { n, me, isRestored }) {
-  const { change, by, user, role, post, users = change === "left" ? [by] : [] } = Object(event);
-  if (change === "created") return { ...forgotten(roles), n, admins: [by], post: "all" };
+  const { change, by, user, role, post, control, users = change === "left" ? [by] : [] } = Object(event);
+  if (change === "created") return { ...forgotten(roles), n, admins: [by], post: "all", control: "all" };
   // A user gets no changes while outside the group.
   if (users.includes(me)) return { ...forgotten(roles), n };
   const named = new Set(change === "role" ? [user] : users);
@@ -43,7 +44,7 @@ export function rolesAfter(roles, event, { n, me, isRestored }) {
   next.former = next.former.slice(-LIST_MAX);
   if (next.admins && (hasLeft || change === "role"))
     next.admins = [...without(next.admins), ...(role === "admin" ? [user] : [])];
-  return post ? { ...next, post } : next;
+  return { ...next, ...(post && { post }), ...(control && { control }) };
 }
 
 /** Whether the roles permit a kind to a user. @param {Roles | undefined} roles @param {string} user @param {string} kind */
@@ -51,7 +52,7 @@ export function permits(roles, user, kind) {
   if (roles?.former?.includes(user)) return false;
   // Nodes judge visible kinds, and never by outdated roles.
   if (!roles?.admins || kind[0] !== ".") return true;
-  return maySend(kind, roles.admins.includes(user) ? "admin" : "member", roles.post);
+  return maySend(kind, roles.admins.includes(user) ? "admin" : "member", roles);
 }
 
 /** Whether receivers judge a kind by the role of its sender. @param {string} kind */

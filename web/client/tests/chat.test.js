@@ -260,11 +260,14 @@ test("a group has members, roles, a link and changes in its messages", { skip },
   assert.equal(joined.messages.value.at(-1)?.state, "refused");
   await group.update({ post: "all" });
   joined.again(joined.messages.value.at(-1) ?? assert.fail());
-  await until(group.messages, (all) => all.at(-1)?.body === "hello" && all.length === 5);
+  await until(group.messages, (all) => all.at(-1)?.body === "hello" && all.length === 6);
   assert.deepEqual(
     group.messages.value.filter(({ change }) => change).map(({ change }) => change?.change),
-    ["created", "added", "updated", "updated"],
+    ["created", "updated", "added", "updated", "updated"],
   );
+  await until(b.talk(group.conv).group, (value) => value.link);
+  await group.link(false);
+  await until(b.talk(group.conv).group, (value) => !value.link);
   await group.remove(bob);
   await until(/** @type {typeof group} */ (b.talk(group.conv)).group, ({ myRole }) => myRole === "gone");
 });

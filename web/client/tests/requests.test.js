@@ -104,6 +104,15 @@ test("a user with a hidden status sends nothing to a stranger automatically", { 
   assert.ok(await ida.requests.allowsAutomaticMessage("u:jon"));
 });
 
+test("a call may not ring until the other person has written", { skip }, async () => {
+  const [yan, zia] = [await device("yan"), await device("zia")];
+  await yan.talk("u:zia").send("hello");
+  assert.ok(await yan.requests.mayBeUnaccepted("u:zia"));
+  await zia.talk("u:yan").send("hello back");
+  await isRequest(yan, "hello back");
+  assert.ok(!(await yan.requests.mayBeUnaccepted("u:zia")));
+});
+
 test("the check of a caller outlasts that of a message when the node is slow", { skip }, async (t) => {
   const kim = /** @type {import("../chat.js").Client} */ (await device("kim"));
   await device("lea");

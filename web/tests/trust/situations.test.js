@@ -187,6 +187,28 @@ const SITUATIONS = {
     await check(late);
   },
 
+  async "where admins keep control, a member's timer does not count"({ people }, Own) {
+    const [ann, bob, admin, late] = await people(Own, WebDevice, WebDevice, Own);
+    const conv = await createGroup(admin, ann, bob);
+    const group = admin.chat.talk(conv);
+    const notice = await admin.send(conv, "Notice");
+    const counts = async (device) => {
+      const timer = await forge(bob, conv, ".timer", JSON.stringify({ ttl_s: 300 }));
+      await reads(device, conv, await bob.send(conv, "Last"), "Last");
+      return !!device.message(conv, timer);
+    };
+    await group.update({ control: "admins" });
+    assert.equal(await counts(ann), false);
+    await assert.rejects(bob.chat.talk(conv).setTimer(300), { code: "forbidden" });
+    await assert.rejects(bob.chat.talk(conv).pin(await arrival(bob, conv, notice), true), { code: "forbidden" });
+    // A later member has not seen the change.
+    await group.add(late.user);
+    await reads(late, conv, await admin.send(conv, "Welcome"), "Welcome");
+    assert.equal(await counts(late), false);
+    await group.update({ control: "all" });
+    assert.equal(await counts(late), true);
+  },
+
   async "a removed member cannot write with old keys, until added again"({ people }, Own) {
     const [ann, carl, admin] = await people(Own, WebDevice, WebDevice);
     const conv = await createGroup(admin, ann, carl);
