@@ -123,8 +123,11 @@ export interface Encryption extends Seal {
   history(conv: Conv): Live<HistoryState>;
   /** Changes the setting. Only for admins of an encrypted group. While it is on, the user's `talk.add` sends the history. */
   setHistory(conv: Conv, on: boolean): Promise<void>;
-  /** Sends the history to a member in `offers`. With `false`, declines the offer, or stops a pending transfer. */
-  shareHistory(conv: Conv, user: string, agrees?: boolean): Promise<void>;
+  /**
+   * Sends the history to members in `offers`. With `false`, declines their offers, or stops pending transfers.
+   * The user's other devices drop these offers, and send nothing.
+   */
+  shareHistory(conv: Conv, user: string | readonly string[], agrees?: boolean): Promise<void>;
   /** Keys of a contact. Undefined: the contact has none. */
   contact(user: string): Promise<Contact | undefined>;
   /**

@@ -626,10 +626,10 @@ class Encryption {
     await this.#showHistory(conv);
   }
 
-  /** @param {Conv} conv @param {string} user */
-  async shareHistory(conv, user, agrees = true) {
-    await (await this.#ready()).earlier.history.answerOffer(conv, user, agrees);
-    await this.#showHistory(conv);
+  /** @param {Conv} conv @param {string | readonly string[]} users */
+  async shareHistory(conv, users, agrees = true) {
+    const { history } = (await this.#ready()).earlier;
+    await history.answerOffers(conv, [users].flat(), agrees).finally(() => this.#showHistory(conv));
   }
 
   /** A tab has changed stored keys. */

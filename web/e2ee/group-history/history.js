@@ -9,9 +9,10 @@ import { hasBeenWriter } from "../bot-chains.js";
 import { usersOf } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
 import { hasJoinBurst } from "../joins.js";
+import { countDevices } from "../public-account.js";
 import { KEEP_FOR } from "../streams.js";
 import { Channel } from "./channel.js";
-import { Newcomers } from "./newcomers.js";
+import { FINISHED, Newcomers } from "./newcomers.js";
 import { Receiver } from "./receiver.js";
 import { SETTING, fieldsOf, readSetting, replaces } from "./rules.js";
 import { Sender } from "./sender.js";
@@ -26,6 +27,7 @@ import { Settings } from "./settings.js";
 /** @import { Vault } from "../vault.js" */
 /** @import { Newcomer } from "./newcomers.js" */
 /** @import { Part } from "./receiver.js" */
+/** Offer that the user has answered: the member, and the start of the membership. @typedef {[user: string, joinedAt?: number]} Answered */
 
 /** Time in which the event for an own addition is expected. All times are in milliseconds. */
 const ADDED_WITHIN = 600_000;
@@ -34,6 +36,8 @@ const REPEAT_WAIT = 120_000;
 /** Shortest and longest pause after a failure. */
 const PAUSE_MIN = 2_000;
 const PAUSE_MAX = 600_000;
+/** Number of answered offers in one note to the user's devices. */
+const PER_NOTE = 100;
 
 export class GroupHistory {
   #chat;
@@ -99,13 +103,31 @@ export class GroupHistory {
       await this.#newcomers.change(conv, user, (old) => (!old || old.state === "done") && { state: "adding" });
   }
 
-  /** @param {Conv} conv @param {string} user @param {boolean} agrees */
-  async answerOffer(conv, user, agrees) {
-    if (!agrees) return this.#newcomers.finish(conv, user);
-    if ((await this.#directory.known(user))?.isNew)
-      throw new SealError("seal_new_keys", `the keys of ${user} are new. Accept them first`);
-    await this.#newcomers.change(conv, user, (old) => old?.state === "offered" && { state: "agreed" });
+  /** Users with new keys keep their offers. @param {Conv} conv @param {readonly string[]} users @param {boolean} agrees */
+  async answerOffers(conv, users, agrees) {
+    const chains = await Promise.all(users.map((user) => (agrees ? this.#directory.known(user) : undefined)));
+    const refused = users.filter((_, index) => chains[index]?.isNew);
+    /** @type {Answered[]} */
+    const answered = [];
+    for (const user of users.filter((each) => !refused.includes(each)))
+      await this.#newcomers.change(conv, user, (old) => {
+        if (old?.state === "offered") answered.push([user, old.joinedAt]);
+        return agrees ? old?.state === "offered" && { state: "agreed" } : old && FINISHED;
+      });
     this.#schedule();
+    this.#tellOwnDevices(conv, answered).catch((error) => {
+      // These devices then ask the user again.
+      if (!this.#device.isOver) console.warn("rookery: cannot tell the other devices of an answer:", error);
+    });
+    if (refused.length)
+      throw new SealError("seal_new_keys", `the keys of ${refused.join(", ")} are new. Accept them first`);
+  }
+
+  /** @param {Conv} conv @param {Answered[]} left */
+  async #tellOwnDevices(conv, left) {
+    const { user } = this.#device;
+    if (countDevices(await this.#directory.known(user)) < 2) return;
+    while (left.length) await this.#channel.post(`u:${user}`, SETTING, { conv, answered: left.splice(0, PER_NOTE) });
   }
 
   // Events of the log
@@ -114,6 +136,7 @@ export class GroupHistory {
   async openSetting({ conv: name, from, seq, at }, body) {
     const conv = /** @type {Conv} */ (name);
     const fields = fieldsOf(body);
+    if (from === this.#device.user && conv === `u:${from}`) return void (await this.#dropOffers(fields));
     const setting = readSetting({ by: from, ...fields }, at);
     if (!setting || conv[0] !== "g") return;
     // The sender can have lost the role since, and the nodes can fail to report it.
@@ -124,6 +147,17 @@ export class GroupHistory {
     this.#schedule();
     if (isChange)
       return { kind: SETTING, body: "", change: { conv, seq, at, by: from, change: "history", on: setting.on } };
+  }
+
+  /** Takes the note of another device of the user. It does not say how the user has answered. @param {Record<string, unknown>} note */
+  async #dropOffers({ conv, answered }) {
+    if (typeof conv !== "string" || !Array.isArray(answered)) return;
+    for (const [user, joinedAt] of answered.slice(0, PER_NOTE).filter(Array.isArray))
+      await this.#newcomers.change(
+        /** @type {Conv} */ (conv),
+        String(user),
+        (old) => old?.state === "offered" && old.joinedAt === joinedAt && FINISHED,
+      );
   }
 
   /** @param {Events["group"]} event */

@@ -16,6 +16,9 @@
  * @property {string[]} [erased] Erasures to pass on. Present from the first part on.
  */
 
+/** Changes after which a newcomer gets no further part. @type {Partial<Newcomer>} */
+export const FINISHED = { state: "done", oldest: undefined, length: undefined };
+
 export class Newcomers {
   #vault;
 
@@ -52,7 +55,7 @@ export class Newcomers {
 
   /** Sends no further part. @param {Conv} conv @param {string} user */
   finish(conv, user) {
-    return this.change(conv, user, (old) => old && { state: "done", oldest: undefined, length: undefined });
+    return this.change(conv, user, (old) => old && FINISHED);
   }
 
   /** Notes an erasure for those who may have got the message from this device. No node tells them. @param {Row} row */

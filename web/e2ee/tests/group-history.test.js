@@ -139,6 +139,33 @@ test("a member whom a node invents gets no history, and one with a link gets it 
   await gotNothing(eve, ann);
 });
 
+test(
+  "an answer about many members ends the question on the admin's other device, which sends nothing",
+  { skip },
+  async () => {
+    const [ann, cat, dan, eve] = await enterAll("ann", "cat", "dan", "eve");
+    const laptop = await enter(ann.user);
+    const { digits } = await until(laptop.keys.device, (state) => state.digits);
+    const [{ device }] = await until(ann.keys.requests, (all) => all.length);
+    await ann.keys.approve(device, digits);
+    await until(laptop.keys.device, ({ state }) => state === "active");
+    const group = await groupOf(ann, []);
+    const { secret } = await group.link();
+    for (const member of [cat, dan, eve]) {
+      await member.chat.joinGroup(secret);
+      for (const admin of [ann, laptop]) await isOffered(admin, group, member);
+    }
+    await ann.keys.shareHistory(group.conv, [cat.user, dan.user]);
+    for (const member of [cat, dan]) await sees(member, group, "Before");
+    const state = await until(laptop.keys.history(group.conv), ({ offers }) => offers.length === 1);
+    assert.deepEqual([state.offers, state.pending], [[eve.user], []]);
+    await laptop.keys.shareHistory(group.conv, [eve.user], false);
+    assert.deepEqual((await until(ann.keys.history(group.conv), ({ offers }) => !offers.length)).pending, []);
+    await group.send("After");
+    assert.deepEqual(bodies(await sees(eve, group, "After")), ["After"]);
+  },
+);
+
 test("a setting that a node invents or repeats sends no history", { skip }, async () => {
   const [ann, cat, dan, eve] = await enterAll("ann", "cat", "dan", "eve");
   const group = await groupOf(ann, [eve]);
