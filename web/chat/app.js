@@ -8,6 +8,7 @@ import { demoLogin } from "./demo/demo.js";
 import { bdi, el } from "./ui/element.js";
 import { hideComposingKeys, shortcutOf } from "./ui/keys.js";
 import { closeLayers, listAddress, openLayer, setListAddress, startLayers } from "./ui/layers.js";
+import { followSession } from "./account/expired-session.js";
 import { SignIn } from "./account/sign-in.js";
 import { isBackFromProvider, watchSessionEnd } from "./account/sign-on.js";
 import { keepStories } from "./stories/inbox.js";
@@ -168,6 +169,7 @@ const modules = firstPage
 
 answerSettled(/** @type {import("../client/internal.js").Client} */ (chat));
 chat.link.subscribe(({ state }) => {
+  followSession(chat);
   const signIn = /** @type {SignIn | null} */ (document.querySelector("body > sign-in"));
   if (state === "signed-out") {
     if (signIn) return;
@@ -326,6 +328,10 @@ document.addEventListener("open-sheet", (event) => {
   Promise.all([import("./ui/sheet.js"), SHEETS[detail.name]()])
     .then(([{ openSheet }]) => openSheet(chat, detail))
     .catch(toastError);
+});
+document.addEventListener("leave-group", (event) => {
+  const { detail: talk } = /** @type {CustomEvent} */ (event);
+  import("./people/group-exit.js").then(({ confirmLeaveGroup }) => confirmLeaveGroup(chat, talk)).catch(toastError);
 });
 document.addEventListener("load-avatar", (event) => {
   const { avatar, large, show } = /** @type {CustomEvent} */ (event).detail;

@@ -181,6 +181,9 @@ browserTest(
     const touches = async () => (await authenticator.passkeys())[0].signCount;
     await signUp(page, "Cleo");
     await press(page, "Turn on");
+    await page.getByRole("button", { name: "Create a recovery code" }).waitFor();
+    await assertAbsent(page.getByRole("button", { name: /Restore|Use a passkey/ }));
+    await page.getByText("More options").click();
     await press(page, "Use a passkey");
     await page.getByLabel("Current password").fill("correct horse");
     await press(page, "Continue");
@@ -236,6 +239,7 @@ browserTest(
     await signUp(old, "Dora");
     await writeTo(old, "dora");
     await press(old, "Turn on");
+    await old.getByText("More options").click();
     await press(old, "Use a passkey");
     await old.getByLabel("Current password").fill("correct horse");
     await press(old, "Continue");
@@ -276,6 +280,7 @@ browserTest(
     // The one notice above the list is about the earlier devices.
     await press(page, "Settings");
     await page.getByRole("button", { name: /^⟦?Backup/ }).click();
+    await page.getByText("More options").click();
     await press(page, "Restore with a code");
     await page.getByLabel("since when").fill("2001-01-01T00:00");
     await enterCode();

@@ -42,8 +42,9 @@ async function loadForm(page, link) {
     const { user } = await server.call("POST /v1/reset/preview", { secret: link.secret });
     return { title: [RESET_TITLE], show: () => showReset(page, link, user, withPasskey) };
   }
-  const title = invitationTitle(link, await loadPreview(link));
-  if (link.kind === "join") return { title, show: () => showGroupLink(page, title) };
+  const preview = await loadPreview(link);
+  const title = invitationTitle(link, preview);
+  if (link.kind === "join" && !preview.createsAccounts) return { title, show: () => showGroupLink(page, title) };
   return { title, show: () => showInvitation(page, link, title, withPasskey) };
 }
 
@@ -92,7 +93,7 @@ function showWayToApp(page, link, title, goOn) {
   const steps = [
     t("Copy the link with the button below."),
     t("If Rookery is not on your Home Screen yet, tap Share, then Add to Home Screen."),
-    t("Open Rookery there. Tap “I have a link”, or paste the link into the search."),
+    t("Open Rookery there, and paste the link. If you are logged in, paste it into the search."),
   ];
   page.showCard(
     title,

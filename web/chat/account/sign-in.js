@@ -10,13 +10,17 @@ import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { listAddress } from "../ui/layers.js";
 import { pendingLink } from "../ui/pending-link.js";
+import { isInstalled, isIos } from "../ui/platform.js";
 import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
 import { toastError } from "../ui/toast.js";
+import { returningUser } from "./expired-session.js";
 import { errorOf } from "./sign-in-errors.js";
 import { faultOf, nameField, passwordField, textButton, userField } from "./sign-in-fields.js";
 import { otherWays } from "./sign-in-ways.js";
+import { isBackFromProvider } from "./sign-on.js";
 import { userFrom } from "./user-names.js";
 
+/** @import { Client } from "../../client/internal.js" */
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { Account } from "../demo/demo.js" */
 /** @import { Part } from "../i18n/translation.js" */
@@ -30,7 +34,7 @@ const LOGGED_OUT = t(
   "You were logged out, for example because of a new password. Log in again: the messages that are stored on this device are kept.",
 );
 
-/** A session of an identity provider ends each day. */
+/** A session ends after a long absence, and that of an identity provider each day. */
 const SESSION_ENDED = t("Your session has ended. Log in again: the messages that are stored on this device are kept.");
 
 /** Fires `shown` when the form is there, and `signed-in` after a success. */
@@ -78,8 +82,18 @@ export class SignIn extends LiveElement {
     const show =
       link && (await import("./link-pages.js").then(({ loadLinkPage }) => loadLinkPage(this, link), toastError));
     if (link !== this.link) return;
-    if (show) show();
-    else this.showStart({ notice: this.#isWholePage && contactNotice() });
+    if (show) return show();
+    const notice = this.#isWholePage && contactNotice();
+    const help = !notice && this.#isFreshApp && (await import("./sign-in-help.js").catch(toastError));
+    if (link !== this.link) return;
+    if (help) help.showInvitationField(this);
+    else this.showStart({ notice });
+  }
+
+  /** Whether this is an installed app on iOS in which nobody has signed in. */
+  get #isFreshApp() {
+    const chat = /** @type {Client} */ (this.chat);
+    return this.#isWholePage && isIos() && isInstalled() && !chat.remembered() && !isBackFromProvider;
   }
 
   /** @param {Part[]} title @param {Content} content */
@@ -107,12 +121,13 @@ export class SignIn extends LiveElement {
     const { password, passkeys, recover, registration } = this.options;
     const forgotten = password ? t("Forgot password?") : t("Lost your passkey?");
     const help = () => import("./sign-in-help.js");
+    const returning = returningUser(this.chat);
     this.showCard(
-      title ?? [t("Welcome to Rookery")],
+      title ?? (returning ? tNodes("Welcome back, {name}", { name: bdi(returning.name) }) : [t("Welcome to Rookery")]),
       notice,
       this.chat.storage.value === "evicted" && el("p", { class: "note", role: "alert", text: EVICTED }),
       this.chat.link.value.refusal?.code === "unauthenticated" &&
-        el("p", { class: "note", role: "status", text: this.options.sso ? SESSION_ENDED : LOGGED_OUT }),
+        el("p", { class: "note", role: "status", text: this.options.sso || returning ? SESSION_ENDED : LOGGED_OUT }),
       !title && this.#accounts.length > 0 && this.#demoSection(this.#accounts),
       (password || registration) &&
         el(
@@ -152,8 +167,9 @@ export class SignIn extends LiveElement {
     this.#error.textContent = "";
     this.form.replaceWith(form);
     this.form = form;
-    if (matchMedia("(hover: hover)").matches)
-      [...form.querySelectorAll("input")].find(({ hidden }) => !hidden)?.focus();
+    const isOpen = (/** @type {HTMLInputElement} */ { hidden, value }) =>
+      !hidden && value !== returningUser(this.chat)?.user;
+    if (matchMedia("(hover: hover)").matches) [...form.querySelectorAll("input")].find(isOpen)?.focus();
   }
 
   /** Shows the form for an existing or a new account. The names stay. @param {boolean} creates */
@@ -180,7 +196,9 @@ export class SignIn extends LiveElement {
       });
     if (!creates && !this.options.password) return this.showForm({ fields: [], after: [passkey] });
     const name = creates && nameField(before.get("name"));
-    const names = [name, userField(before.get("user"), name)];
+    const known = returningUser(this.chat)?.user ?? null;
+    const typed = before.get("user") === known ? null : before.get("user");
+    const names = [name, userField(typed || (creates ? null : known), name)];
     if (passkey && !this.options.password)
       return this.showForm({ fields: names, label: t("Create account"), submit: () => this.#usePasskey() });
     this.showForm({

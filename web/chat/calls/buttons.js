@@ -1,17 +1,19 @@
 // Buttons that start a call, or join the one of a group.
 
 import { running } from "./running-calls.js";
+import { canStartCall } from "../messages/permissions.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { formatNumber, t } from "../i18n/translation.js";
 import { openMenu } from "../ui/menu.js";
 
 export class CallButtons extends LiveElement {
-  /** Set before the element is connected. @type {import("../../client/rookery.js").Conv} */
-  conv = /** @type {any} */ (undefined);
+  /** Set before the element is connected. @type {import("../../client/rookery.js").Talk} */
+  talk = /** @type {any} */ (undefined);
 
   connectedCallback() {
-    const { conv } = this;
+    const { talk } = this;
+    const { conv } = talk;
     const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {boolean} */ video) =>
       el(
         "button",
@@ -27,30 +29,15 @@ export class CallButtons extends LiveElement {
     const start = [tool("phone", t("Voice call"), false), tool("video", t("Video call"), true)];
     if (conv.startsWith("u:")) return this.replaceChildren(...start);
     start.unshift(menuButton(conv));
-    this.watch(running, (calls) => {
-      const call = calls.get(conv);
-      const count = Object.keys(call?.people ?? {}).length;
-      this.replaceChildren(
-        ...(call
-          ? [
-              el(
-                "button",
-                {
-                  type: "button",
-                  class: "button join-call",
-                  "aria-label": t("{count, plural, one {Join the call: # person} other {Join the call: # people}}", {
-                    count,
-                  }),
-                  onclick: () => emit(this, "start-call", { conv, video: call.video }),
-                },
-                icon(call.video ? "video" : "phone"),
-                t("Join"),
-                el("b", { text: formatNumber(count) }),
-              ),
-            ]
-          : start),
-      );
-    });
+    const show = () => {
+      const call = running.value.get(conv);
+      if (call) this.replaceChildren(joinButton(conv, call));
+      else if (!canStartCall(talk)) this.replaceChildren();
+      // The buttons keep the focus.
+      else if (!this.contains(start[0])) this.replaceChildren(...start);
+    };
+    this.watch(running, show);
+    this.watch(/** @type {import("../../client/rookery.js").GroupTalk} */ (talk).group, show);
   }
 }
 customElements.define("call-buttons", CallButtons);
@@ -71,4 +58,21 @@ function menuButton(conv) {
     ]),
   );
   return button;
+}
+
+/** @param {string} conv @param {import("./running-calls.js").Running} call */
+function joinButton(conv, { people, video }) {
+  const count = Object.keys(people).length;
+  return el(
+    "button",
+    {
+      type: "button",
+      class: "button join-call",
+      "aria-label": t("{count, plural, one {Join the call: # person} other {Join the call: # people}}", { count }),
+      onclick: () => emit(document.body, "start-call", { conv, video }),
+    },
+    icon(video ? "video" : "phone"),
+    t("Join"),
+    el("b", { text: formatNumber(count) }),
+  );
 }

@@ -56,6 +56,7 @@ import { t } from "../i18n/translation.js";
  * @typedef {object} Shown
  * @property {Phase} phase
  * @property {boolean} isRinging Whether a device of another user rings.
+ * @property {boolean} [mayNotRing] Whether the call can be a message request, which the other user's devices ignore.
  * @property {number} since Time of the first connection, 0 before.
  * @property {Outcome} [outcome]
  * @property {boolean} camera Whether this device sends a picture.
@@ -87,6 +88,8 @@ export class Call {
   servers;
   /** Whether the camera stays off at first, because the user has answered without knowing of the video. */
   startsWithoutCamera = false;
+  /** Whether this device has started the call without ringing anybody. */
+  isQuiet = false;
   #sent = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #deadline;
@@ -222,7 +225,7 @@ export class Call {
   async secure() {
     try {
       await this.keys.create();
-      if (this.phase === "calling") await this.preparedLine.encrypt(this.video);
+      if (this.phase === "calling" && !this.isQuiet) await this.preparedLine.encrypt(this.video);
       if (this.phase === "ended") this.preparedLine.discard();
     } catch (error) {
       this.finish("refused", true);

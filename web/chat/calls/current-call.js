@@ -2,16 +2,18 @@
 
 import { beginBusy } from "../ui/busy-tabs.js";
 import { RING_EVERY, RING_FOR } from "./call.js";
-import { GroupCall } from "./group-call.js";
+import { fitsIntoCall, GroupCall, PEOPLE_MAX } from "./group-call.js";
 import { HandledCalls } from "./handled-calls.js";
 import { forget, running } from "./running-calls.js";
 import { CallSession } from "./direct-call.js";
 import { ring } from "./sounds.js";
 import { isAttended } from "../ui/attention.js";
 import { CallView } from "./view.js";
+import { canStartCall } from "../messages/permissions.js";
 import { soundIsOn } from "../notifications/notifications.js";
 import { pictureOf } from "../notifications/tab-notification.js";
 import { callActions, callTag, closeInTray, showInTray } from "../notifications/tray.js";
+import { ask } from "../ui/sheet.js";
 import { takeSoundForCall } from "../ui/sound-owner.js";
 import { keepScreenAwake } from "../ui/wake-lock.js";
 import { toast, toastError } from "../ui/toast.js";
@@ -63,8 +65,13 @@ export class CallControl {
     });
   }
 
-  /** Calls a user or a group, or joins the call of the group. @param {Conv} conv @param {boolean} video */
-  async start(conv, video) {
+  /**
+   * Calls a user or a group, or joins the call of the group.
+   *
+   * @param {Conv} conv @param {boolean} video @param {boolean} [isQuiet] Whether the user has agreed to a call that rings nobody.
+   * @returns {Promise<unknown>}
+   */
+  async start(conv, video, isQuiet = false) {
     const present = this.#call;
     if (present?.conv === conv) return present.phase === "incoming" ? present.accept() : this.#view?.enlarge();
     if (present) return toast(t("You are in a call."));
@@ -75,8 +82,13 @@ export class CallControl {
         new GroupCall(this.#chat, conv, { journal, video: known.video, id: known.call, people: known.people }),
       ).accept();
     }
-    const call = new (conv.startsWith("g:") ? GroupCall : CallSession)(this.#chat, conv, { journal, video });
-    await this.#open(call).call();
+    if (conv.startsWith("u:")) return this.#open(new CallSession(this.#chat, conv, { journal, video })).call();
+    const talk = this.#chat.talk(/** @type {`g:${string}`} */ (conv));
+    if (!canStartCall(talk)) return toast(t("Only admins can start calls in this group."));
+    // Another call can begin during the question.
+    if (!isQuiet && !fitsIntoCall(this.#chat, talk.group.value))
+      return (await agreesToQuietCall(video)) && this.start(conv, video, true);
+    await this.#open(new GroupCall(this.#chat, conv, { journal, video, isQuiet })).call();
   }
 
   /** Returns the call that rings in a conversation. @param {Conv} conv */
@@ -150,9 +162,10 @@ export class CallControl {
       if (isOwn || conv === current.conv || (current.isGroup && !isGroup)) current.hear(signal, from);
       return;
     }
-    if (type !== "ring" || isOwn || (!isGroup && conv.slice(2) !== from) || this.#handled.has(id)) return;
     // Both call each other at the same moment: both keep the call with the smaller id.
     const isMutual = current?.phase === "calling" && current.conv === conv;
+    const isInvitation = type === "ring" || (type === "running" && isMutual && current.isQuiet);
+    if (!isInvitation || isOwn || (!isGroup && conv.slice(2) !== from) || this.#handled.has(id)) return;
     if (isMutual && current.id < id) return;
     // A user in another call can still join the one of a group later.
     if (current && isGroup && !isMutual) return;
@@ -161,7 +174,7 @@ export class CallControl {
       ? new GroupCall(this.#chat, conv, { ...options, from, people })
       : new CallSession(this.#chat, conv, { ...options, leg });
     // The ring of a call that has given way to the present one can still arrive. A slow caller rings less often.
-    if (isMutual || current?.conv !== conv)
+    if (type === "ring" && (isMutual || current?.conv !== conv))
       this.#journal.add(call, from, n > 1 ? Math.min((n - 1) * RING_EVERY * 1.5, RING_FOR) : 0);
     if (!current) return void this.#open(call);
     if (!isMutual) {
@@ -208,4 +221,16 @@ export class CallControl {
 function trayIfAway() {
   const isWanted = !isAttended() && "Notification" in window && Notification.permission === "granted";
   return isWanted ? navigator.serviceWorker?.getRegistration() : undefined;
+}
+
+/** @param {boolean} video */
+async function agreesToQuietCall(video) {
+  return !!(await ask({
+    title: video ? t("Start a video call?") : t("Start a voice call?"),
+    text: t(
+      "{limit, plural, other {A call has room for # people, so it rings nobody in a group of this size. Members can join it from the chat.}}",
+      { limit: PEOPLE_MAX },
+    ),
+    choices: [{ value: "start", label: t("Start a call") }],
+  }));
 }

@@ -3,6 +3,7 @@
 import { Call, RING_EVERY, RING_FOR, RING_LOST } from "./call.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/internal.js" */
 /** @import { CallSignal, Outcome } from "./call.js" */
 /** @import { CallJournal } from "./journal.js" */
 /** @import { CallPair } from "./pair.js" */
@@ -13,6 +14,8 @@ export class CallSession extends Call {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #repeat;
   #hadVideo;
+  /** Resolves when it is known whether the call may not ring. @type {Promise<void> | undefined} */
+  #checking;
 
   /**
    * @param {Chat} chat
@@ -32,6 +35,8 @@ export class CallSession extends Call {
 
   /** Calls the other user. Rejects without a microphone, and if the call cannot be encrypted. */
   async call() {
+    const { requests } = /** @type {Client} */ (this.chat);
+    this.#checking = requests.mayBeUnaccepted(this.conv).then((mayNotRing) => this.update({ mayNotRing }));
     const opening = this.openMedia();
     // The ringing does not wait for the key.
     await Promise.all([this.secure(), opening, opening.then(() => this.#begin())]);
@@ -47,7 +52,7 @@ export class CallSession extends Call {
     clearTimeout(this.#repeat);
     try {
       const told = await this.signal("ring", { video: this.video }, { urgent });
-      if (told && this.phase === "calling") this.update({ isRinging: true });
+      if (told) void this.#checking?.then(() => this.update({ isRinging: !this.shown.peek().mayNotRing }));
     } catch (error) {
       if (!(/** @type {{ retry?: boolean }} */ (error).retry)) {
         this.finish("refused", false);

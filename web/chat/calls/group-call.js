@@ -1,9 +1,11 @@
 // Call of a group: each device connects with each other one. People join and leave at any time.
+// In a group that does not fit into one call, the call is *quiet*: it rings nobody, and members join it from the chat.
 
 import { Call, RING_EVERY, RING_FOR, RING_LOST } from "./call.js";
 import { t } from "../i18n/translation.js";
+import { isKnownBot } from "../ui/names.js";
 
-/** @import { Chat, Conv, GroupTalk } from "../../client/rookery.js" */
+/** @import { Chat, Conv, Group, GroupTalk } from "../../client/rookery.js" */
 /** @import { CallSignal, Outcome } from "./call.js" */
 /** @import { CallJournal } from "./journal.js" */
 /** @import { CallPair } from "./pair.js" */
@@ -14,14 +16,21 @@ export const PEOPLE_MAX = 6;
 const HEIGHT = 360;
 /** Time in which a device must reach the first one of the others. All times are in milliseconds. */
 const JOIN_WITHIN = 30_000;
+/** Time for which the caller of a quiet call waits for others. */
+const QUIET_WAIT = 300_000;
 /** Time in which several changes are announced together. */
 const ANNOUNCE_AFTER = 200;
+
+/** Whether all people of a group fit into one call. False while its members are unknown. @param {Chat} chat @param {Group} group */
+export function fitsIntoCall(chat, { members }) {
+  return members.length > 0 && members.filter(({ user }) => !isKnownBot(chat, user)).length <= PEOPLE_MAX;
+}
 
 export class GroupCall extends Call {
   /** Legs and users, as the last announcement of another device names them. @type {Record<string, string>} */
   #people;
-  /** End of the ringing. */
-  #ringUntil = 0;
+  /** End of the ringing, or of the wait in a quiet call. */
+  #waitUntil = 0;
   /** Time of the last announcement of another device that rings. */
   #heardRing = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -35,12 +44,13 @@ export class GroupCall extends Call {
   /**
    * @param {Chat} chat
    * @param {Conv} conv
-   * @param {{ journal: CallJournal, video: boolean, id?: string, from?: string, people?: Record<string, string> }} options
-   *   The optional ones are those of a call that goes on.
+   * @param {{ journal: CallJournal, video: boolean, isQuiet?: boolean, id?: string, from?: string,
+   *   people?: Record<string, string> }} options The last three are those of a call that goes on.
    */
   constructor(chat, conv, options) {
     super(chat, conv, options);
     this.#people = options.people ?? {};
+    this.isQuiet = !!options.isQuiet;
     this.media.height = HEIGHT;
     this.#ends.push(
       this.#group.subscribe(({ myRole }) => {
@@ -68,7 +78,7 @@ export class GroupCall extends Call {
 
   // Beginning
 
-  /** Rings all members. Rejects without a microphone, and if the call cannot be encrypted. */
+  /** Rings or tells all members. Rejects without a microphone, and if the call cannot be encrypted. */
   async call() {
     const opening = this.openMedia();
     // The ringing does not wait for the key.
@@ -77,9 +87,12 @@ export class GroupCall extends Call {
 
   #begin() {
     if (this.phase !== "calling") return;
-    this.#ringUntil = Date.now() + RING_FOR;
-    this.endAfter(RING_FOR, "missed");
-    this.#announce(true);
+    const wait = this.isQuiet ? QUIET_WAIT : RING_FOR;
+    this.#waitUntil = Date.now() + wait;
+    this.endAfter(wait, "missed");
+    this.#announce(!this.isQuiet);
+    // Members who do not look at the chat learn of the call by its line.
+    if (this.isQuiet) this.#writeOnce("started");
   }
 
   #rung() {
@@ -134,7 +147,7 @@ export class GroupCall extends Call {
     this.showOthers();
     if (this.pairs.size || !this.shown.peek().since || this.phase === "ended") return;
     // The others can still answer. Without them, the call is over.
-    const left = this.#ringUntil - Date.now();
+    const left = this.#waitUntil - Date.now();
     if (left <= 0) return this.finish("answered", true);
     this.update({ phase: "calling" });
     this.endAfter(left, "answered");
@@ -179,9 +192,10 @@ export class GroupCall extends Call {
     this.#announceLater(RING_EVERY);
     for (const pair of this.pairs.values()) this.#requestOffer(pair);
     const others = this.#present();
-    const isRinging = Date.now() < this.#ringUntil;
+    const isWaiting = Date.now() < this.#waitUntil;
+    const isRinging = isWaiting && !this.isQuiet;
     const isFirst = Object.keys(others).every((leg) => this.leg < leg) && Date.now() > this.#heardRing + 2 * RING_EVERY;
-    if (!isRinging && !(isFirst && this.shown.peek().since)) return;
+    if (!isRinging && !(isFirst && (isWaiting || this.shown.peek().since))) return;
     const people = { ...others, [this.leg]: this.#me };
     this.signal(isRinging ? "ring" : "running", { video: this.video, people }, { urgent }).then(
       (told) => {

@@ -1,5 +1,6 @@
 // Loader of calls: imports the other modules with the first call or ring.
 
+import { mayCall } from "../../client/internal.js";
 import { CallJournal, clusterTime } from "./journal.js";
 import { LateRings } from "./late-rings.js";
 import { followCallButtons } from "./notification-buttons.js";
@@ -8,6 +9,7 @@ import { t } from "../i18n/translation.js";
 import { canCall } from "../ui/platform.js";
 import { toast, toastError } from "../ui/toast.js";
 
+/** @typedef {import("../../client/internal.js").Client} Client */
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {import("./call.js").CallSignal} CallSignal */
@@ -35,7 +37,7 @@ export function receiveCalls(chat) {
     });
     return loading;
   };
-  const { requests } = /** @type {import("../../client/internal.js").Client} */ (chat);
+  const { requests } = /** @type {Client} */ (chat);
   document.addEventListener("start-call", (event) => {
     const { conv, video } = /** @type {CustomEvent} */ (event).detail;
     // A call answers a message request.
@@ -53,6 +55,7 @@ export function receiveCalls(chat) {
     const conv = /** @type {Conv} */ (name);
     const signal = parseSignal(body);
     if (!signal || (signal.type === "ring" && lateRings.isLate(conv, signal, clusterTime(chat)))) return;
+    if (signal.type === "ring" && !mayRing(chat, conv, from)) return;
     if (conv.startsWith("g:")) follow(conv, signal);
     if (signal.type === "ring" && !checks.has(conv))
       checks.set(
@@ -68,6 +71,12 @@ export function receiveCalls(chat) {
         .then(followWishes)
         .catch(console.warn);
   });
+}
+
+/** Whether the roles of a group let a member start a call. Unknown roles do. @param {Chat} chat @param {Conv} conv @param {string} user */
+function mayRing(chat, conv, user) {
+  const { roles } = /** @type {Client} */ (chat).messages.summary(conv);
+  return !roles?.admins || mayCall(roles.admins.includes(user) ? "admin" : "member", roles);
 }
 
 /** Returns the signal of a call. Other programs can send signals of their own. @param {string} body @returns {CallSignal | undefined} */

@@ -241,13 +241,15 @@ export class CallView {
   }
 
   /** @param {Shown} shown */
-  #statusOf({ phase, isRinging, since, outcome, others: [other, ...more] }) {
+  #statusOf(shown) {
+    const { phase, since, outcome } = shown;
+    const [other, ...more] = shown.others;
     const { video, isGroup, chat, from, media } = this.#call;
     if (media.lacksMicrophone && phase !== "ended") return t("No microphone was found.");
     const caller = isGroup && from ? fullName(chat, from) : undefined;
     const count = t("{count, plural, other {# people}}", { count: more.length + 2 });
     return {
-      calling: isRinging ? t("Ringing…") : t("Calling…"),
+      calling: callingText(shown, this.#call.isQuiet),
       incoming: incomingText(video, caller),
       connecting: t("Connecting…"),
       talking: isGroup ? count : other?.muted ? t("Microphone off") : "",
@@ -353,4 +355,11 @@ export class CallView {
       if (audio.sinkId !== speaker) audio.setSinkId?.(speaker).catch(console.warn);
     }
   }
+}
+
+/** @param {Shown} shown @param {boolean} isQuiet */
+function callingText({ isRinging, mayNotRing }, isQuiet) {
+  if (isQuiet) return t("Waiting for others to join…");
+  if (mayNotRing) return t("Calling… It may not ring until this person accepts your messages.");
+  return isRinging ? t("Ringing…") : t("Calling…");
 }

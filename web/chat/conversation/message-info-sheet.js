@@ -92,6 +92,8 @@ export class MessageInfoSheet extends LiveElement {
         const users = recipients.filter(({ state }) => state === wanted).map(({ user }) => user);
         return this.#section(title, users);
       });
+      if (!recipients.length && message.conv[0] === "g")
+        nodes.push(note(t("All other members joined after this message.")));
       if (recipients.some(({ state }) => state === "delivered"))
         nodes.push(note(t("People who have turned off read receipts never appear as readers.")));
       // A screen reader would lose its place in new elements.

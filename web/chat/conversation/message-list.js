@@ -14,6 +14,7 @@ import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
 import "../media/media-box.js";
 import { countsAsUnread, findBack, isBlock, isReceived, isShown, rowsOf } from "../messages/message-blocks.js";
+import { foldRuns } from "../messages/member-runs.js";
 import { MessageRow } from "../messages/message-row.js";
 import { isUnreadable } from "../messages/message-text.js";
 import { indexOf, RowWindow } from "./row-window.js";
@@ -280,10 +281,12 @@ export class MessageList extends LiveElement {
 
   /** @param {readonly Message[]} stored */
   #changed(stored) {
-    const list = stored.map(asWritten);
+    const all = stored.map(asWritten);
+    // A folded run takes one place in the window, which could otherwise have nothing else.
+    const list = this.#context.group ? foldRuns(all, this.#context.me) : all;
     const before = this.#messages;
     this.#messages = list;
-    this.#announcer.follow(list, this.#context, this.#log.ariaBusy === "true" || !(this.#opened || this.#complete));
+    this.#announcer.follow(all, this.#context, this.#log.ariaBusy === "true" || !(this.#opened || this.#complete));
     if (list[0]?.sharedBy && list[0].key !== before[0]?.key) this.#complete = false;
     const newest = list.at(-1);
     const arrived = newest && this.#opened && newest.key !== before.at(-1)?.key;

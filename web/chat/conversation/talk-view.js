@@ -31,6 +31,9 @@ import "../stories/quote.js";
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {import("../../client/rookery.js").GroupTalk} GroupTalk */
 
+/** Most members whose names stand below the title of their group. */
+const NAMED_MAX = 12;
+
 export class TalkView extends LiveElement {
   /** Set before the element is connected. @type {Chat} */
   chat = /** @type {any} */ (undefined);
@@ -79,7 +82,7 @@ export class TalkView extends LiveElement {
         el("span", { class: "item-text" }, this.#title, Object.assign(new LinkState(), { chat }), this.#status),
       ),
       Object.assign(new TimerButton(), { talk }),
-      ...(user === me || !canCall() ? [] : [Object.assign(new CallButtons(), { conv })]),
+      ...(user === me || !canCall() ? [] : [Object.assign(new CallButtons(), { talk })]),
       tool("search", t("Search in this conversation"), () => emit(this, "open-sheet", { name: "search", conv })),
       tool("more", t("Actions"), (at) => void this.#menu(at, open)),
     );
@@ -260,7 +263,8 @@ export class TalkView extends LiveElement {
    * @param {string} [picture]
    */
   #identity(title, picture) {
-    const group = this.conv.startsWith("g:");
+    const talk = this.chat.talk(this.conv);
+    const group = /** @type {Partial<GroupTalk>} */ (talk).group?.value;
     const own = this.conv === `u:${this.chat.me.value?.user}`;
     const image = (/** @type {number} */ size) =>
       talkAvatar(this.chat, { conv: this.conv, title, avatar: picture, size });
@@ -269,6 +273,8 @@ export class TalkView extends LiveElement {
     this.#list.beginning = [
       image(88),
       el("b", { text: title, dir: "auto" }),
+      !!group?.members.length && group.myRole !== "gone" && el("span", { text: memberCount(group.members) }),
+      !!group?.status && el("p", { class: "description", text: group.status, dir: "auto" }),
       group
         ? el("span", {}, Object.assign(new HistoryNote(), { chat: this.chat, conv: this.conv }))
         : el("span", {
@@ -277,11 +283,12 @@ export class TalkView extends LiveElement {
       Object.assign(new EncryptionNote(), { chat: this.chat, conv: this.conv }),
       // Shown while there is no message.
       !own &&
+        canSend(talk, "text") &&
         el("button", {
           type: "button",
           class: "button hello",
           text: t("👋 Say hello"),
-          onclick: () => void this.chat.talk(this.conv).send("👋"),
+          onclick: () => void talk.send("👋"),
         }),
     ].filter((node) => node !== false);
   }
@@ -323,8 +330,12 @@ export class TalkView extends LiveElement {
 }
 customElements.define("talk-view", TalkView);
 
+/** @param {readonly unknown[]} members */
+const memberCount = ({ length: count }) =>
+  t("{count, plural, one {{count} member} other {{count} members}}", { count });
+
 /**
- * Returns the line below the title of a group: the members who are typing, or else all members.
+ * Returns the line below the title of a group: the members who are typing, or else all members or their number.
  *
  * @param {Chat} chat @param {GroupTalk["group"]["value"]["members"]} members @param {readonly string[]} typing
  */
@@ -332,6 +343,7 @@ function groupStatus(chat, members, typing) {
   const me = chat.me.value?.user;
   const nameOf = (/** @type {string} */ user) =>
     bdi(shortName(chat, user, members.find((member) => member.user === user)?.name || user));
+  if (!typing.length && members.length > NAMED_MAX) return [memberCount(members)];
   if (!typing.length)
     return listNodes(
       members.map(({ user }) => (user === me ? t("you") : nameOf(user))),

@@ -3,7 +3,8 @@
 import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { fullName } from "../ui/names.js";
+import { compareNames, fullName } from "../ui/names.js";
+import { ask } from "../ui/sheet.js";
 import { toastError } from "../ui/toast.js";
 import { encryption } from "./encryption.js";
 
@@ -89,8 +90,9 @@ customElements.define("history-card", HistoryCard);
 export class HistoryNotice extends HistoryElement {
   connectedCallback() {
     this.role = "status";
-    this.follow(({ offers: [offer], pending }, isAdmin) => {
-      if (offer && isAdmin) this.#showOffer(offer);
+    this.follow(({ offers, pending }, isAdmin) => {
+      if (isAdmin && offers.length > 1) this.#showOffers(offers);
+      else if (isAdmin && offers.length) this.#showOffer(offers[0]);
       else if (pending.length) this.#showPending(pending);
       else this.replaceChildren();
     });
@@ -115,6 +117,50 @@ export class HistoryNotice extends HistoryElement {
   }
 
   /** @param {readonly string[]} users */
+  #showOffers(users) {
+    const text = t("{count, plural, other {# people are new here. Share all earlier messages with them?}}", {
+      count: users.length,
+    });
+    const choose = () => void this.#chooseAmong(users).catch(toastError);
+    this.replaceChildren(
+      icon("clock"),
+      el("span", { text }),
+      el(
+        "div",
+        {},
+        this.#button(t("Do not share"), users, false),
+        el("button", { type: "button", text: t("Share…"), onclick: choose }),
+      ),
+    );
+  }
+
+  /** Names each of these users before they get the history. Later ones need another answer. @param {readonly string[]} users */
+  async #chooseAmong(users) {
+    const names = new Map(users.map((user) => [user, this.nameOf(user)]));
+    const sorted = [...names].sort(([, a], [, b]) => compareNames(a, b));
+    const boxes = sorted.map(([value]) => el("input", { type: "checkbox", class: "pick", checked: true, value }));
+    const rows = sorted.map(([user, name], index) =>
+      el(
+        "label",
+        { class: "item" },
+        el("span", { class: "item-text" }, el("b", {}, bdi(name)), el("small", {}, bdi(`@${user}`))),
+        boxes[index],
+      ),
+    );
+    const usersWith = (/** @type {boolean} */ state) =>
+      boxes.flatMap((box) => (box.checked === state ? box.value : []));
+    const answer = await ask({
+      title: t("Share all earlier messages?"),
+      text: t("Choose only people whom you expected. The others get no earlier messages."),
+      content: el("div", { class: "choices many", role: "group", "aria-label": t("People") }, ...rows),
+      ready: () => usersWith(true).length > 0,
+      choices: [{ value: "share", label: t("Share") }],
+    });
+    if (!answer) return;
+    for (const agrees of [false, true]) await encryption.value?.shareHistory(this.conv, usersWith(agrees), agrees);
+  }
+
+  /** @param {readonly string[]} users */
   #showPending(users) {
     const named = users.slice(0, NAMES_MAX).map((user) => bdi(this.nameOf(user)));
     const count = users.length - named.length;
@@ -135,8 +181,8 @@ export class HistoryNotice extends HistoryElement {
 
   /** @param {string} text @param {readonly string[]} users @param {boolean} agrees */
   #button(text, users, agrees) {
-    const answer = () => Promise.all(users.map((user) => encryption.value?.shareHistory(this.conv, user, agrees)));
-    return el("button", { type: "button", text, onclick: () => void answer().catch(toastError) });
+    const answer = () => void encryption.value?.shareHistory(this.conv, users, agrees).catch(toastError);
+    return el("button", { type: "button", text, onclick: answer });
   }
 }
 customElements.define("history-notice", HistoryNotice);

@@ -2,6 +2,7 @@
 
 import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { duration } from "./duration.js";
+import { countsOf } from "./member-runs.js";
 
 /** @import { Part } from "../i18n/translation.js" */
 /** @typedef {NonNullable<import("../../client/rookery.js").Message["change"]>} Change */
@@ -83,6 +84,16 @@ export function changeNodes(change, nameOf, me) {
   }
 }
 
+/** Returns the text for many joins and leaves. @param {Parameters<typeof countsOf>[0]} run */
+export function runText(run) {
+  const { joined, left } = countsOf(run);
+  const parts = [
+    joined && t("{count, plural, one {# person joined} other {# people joined}}", { count: joined }),
+    left && t("{count, plural, one {# person left} other {# people left}}", { count: left }),
+  ];
+  return parts.filter(Boolean).join(" · ");
+}
+
 /** @param {{ users: readonly string[], whileAway?: boolean }} change */
 function readerNodes({ users, whileAway }) {
   // The list of members has only the user name, and a node chooses the other one.
@@ -132,8 +143,8 @@ function timerNodes(author, { ttl_s: seconds, repeated }) {
       );
 }
 
-/** @param {Author} author @param {{ title?: string, status?: string, icon?: string, post?: string }} change */
-function updateNodes(author, { title, status, icon, post }) {
+/** @param {Author} author @param {{ title?: string, status?: string, icon?: string, post?: string, control?: string, link?: boolean }} change */
+function updateNodes(author, { title, status, icon, post, control, link }) {
   if (title !== undefined)
     return tNodes("{isMe, select, true {You named the group “{title}”} other {{name} named the group “{title}”}}", {
       ...author,
@@ -153,5 +164,22 @@ function updateNodes(author, { title, status, icon, post }) {
       "{isMe, select, true {You allowed everyone to send messages} other {{name} allowed everyone to send messages}}",
       author,
     );
+  if (control === "admins")
+    return tNodes(
+      "{isMe, select, true {You allowed only admins to call, pin and set timers} other {{name} allowed only admins to call, pin and set timers}}",
+      author,
+    );
+  if (control === "all")
+    return tNodes(
+      "{isMe, select, true {You allowed everyone to call, pin and set timers} other {{name} allowed everyone to call, pin and set timers}}",
+      author,
+    );
+  if (link !== undefined)
+    return link
+      ? tNodes("{isMe, select, true {You turned on the invite link} other {{name} turned on the invite link}}", author)
+      : tNodes(
+          "{isMe, select, true {You turned off the invite link} other {{name} turned off the invite link}}",
+          author,
+        );
   return tNodes("{isMe, select, true {You changed the group} other {{name} changed the group}}", author);
 }

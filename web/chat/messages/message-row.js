@@ -9,7 +9,7 @@ import { bdi, el, emit, updateChildren } from "../ui/element.js";
 import { questionOf } from "./file-questions.js";
 import { icon } from "../ui/icon.js";
 import { buttonsNode, linkCommands } from "./bot-buttons.js";
-import { changeNodes } from "./change-text.js";
+import { changeNodes, runText } from "./change-text.js";
 import { authorPrefix, previewNodes, writtenNodes } from "./message-nodes.js";
 import { formOf, isFewEmoji, isSticker, isUnreadable, mediaOf } from "./message-text.js";
 import { kindOf, preview } from "./kinds/table.js";
@@ -35,7 +35,7 @@ import { reasonOf, toastError } from "../ui/toast.js";
  * Everything that a row shows. A row renders again only if its content differs. Its marks change in place: see `hasSameContent`.
  *
  * @typedef {object} Shown
- * @property {Message} message
+ * @property {import("./member-runs.js").Line} message
  * @property {Context} context
  * @property {readonly Message[]} [album] All messages of an album, in the row of the first one. The rows of the others are
  *   empty, and so is their list.
@@ -73,7 +73,7 @@ export class MessageRow extends HTMLElement {
   #shown;
   /** Pictures, recordings and files stay when the row renders again. @type {MediaBox | undefined} */
   #media;
-  /** Whether the user has chosen to see this message of a blocked person. */
+  /** Whether the user has chosen to see this message of a blocked person, or the lines of this run. */
   #isRevealed = false;
   /** Whether the row is the placeholder for a message that throws. */
   #hasFailed = false;
@@ -95,7 +95,7 @@ export class MessageRow extends HTMLElement {
   enter() {
     const { message, context } = /** @type {Shown} */ (this.#shown);
     const name = message.from === context.me ? t("You") : context.nameOf(message.from);
-    const text = preview(message, context.nameOf, context.me);
+    const text = message.run ? runText(message.run) : preview(message, context.nameOf, context.me);
     const facts = [message.change ? text : t("{name}: {text}", { name, text }), exactTime(message.at)];
     if (message.state !== "received") facts.push(TICKS[message.state][1]);
     if (isUnencrypted(message)) facts.push(t("not encrypted"));
@@ -206,13 +206,8 @@ export class MessageRow extends HTMLElement {
         ),
       );
     }
-    if (isLine) {
-      const nodes = message.change
-        ? changeNodes(message.change, (user) => bdi(context.nameOf(user)), context.me)
-        : [icon("lock"), unreadableText(all, context)];
-      this.append(el("div", { class: "change-line" }, el("span", { title: exactTime(message.at) }, ...nodes)));
-      return;
-    }
+    if (message.run) return this.#appendRun(message.run, context);
+    if (isLine) return this.append(lineNode(all, context));
     if (isFolded) return this.append(this.#foldedLine());
 
     const name = own ? t("You") : context.nameOf(message.from);
@@ -334,6 +329,22 @@ export class MessageRow extends HTMLElement {
     if (reactions) (picture && this.album.length > 1 ? picture : this).append(reactions);
   }
 
+  /** Adds the line about many joins and leaves, which opens the single ones. @param {readonly Message[]} run @param {Context} context */
+  #appendRun(run, context) {
+    const lines = el("div");
+    const show = () => {
+      button.ariaExpanded = String(this.#isRevealed);
+      lines.replaceChildren(...(this.#isRevealed ? run.map((each) => lineNode([each], context)) : []));
+    };
+    const toggle = () => {
+      this.#isRevealed = !this.#isRevealed;
+      show();
+    };
+    const button = el("button", { type: "button", "data-for": "run", onclick: toggle }, runText(run), icon("down"));
+    show();
+    this.append(el("div", { class: "change-line run" }, button), lines);
+  }
+
   /**
    * @param {Message} message
    * @param {Context} context
@@ -383,6 +394,15 @@ function sharedNode(name) {
     icon("clock"),
     el("span", {}, ...tNodes("Shared by {name}", { name: bdi(name) })),
   );
+}
+
+/** Returns the line for a change, or for messages that this device cannot read. @param {readonly Message[]} messages @param {Context} context */
+function lineNode(messages, context) {
+  const [{ change, at }] = messages;
+  const nodes = change
+    ? changeNodes(change, (user) => bdi(context.nameOf(user)), context.me)
+    : [icon("lock"), unreadableText(messages, context)];
+  return el("div", { class: "change-line" }, el("span", { title: exactTime(at) }, ...nodes));
 }
 
 /** Text in place of messages that this device cannot decrypt. @param {readonly Message[]} messages @param {Context} context */

@@ -11,6 +11,7 @@ import { toast, toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conversation} Conversation */
+/** @typedef {import("../../client/rookery.js").GroupTalk} GroupTalk */
 /** @typedef {import("../../client/rookery.js").Talk} Talk */
 /** @typedef {import("../ui/menu.js").Entry} Entry */
 
@@ -64,6 +65,7 @@ export function openTalkMenu(chat, conv, at, before = []) {
     },
     { label: t("Export chat"), icon: "export", run: () => emit(document.body, "open-sheet", { name: "export", conv }) },
     conversation && "-",
+    conversation && conv[0] === "g" && leaveEntry(/** @type {GroupTalk} */ (talk)),
     conversation && {
       label: t("Clear chat"),
       icon: "close",
@@ -92,6 +94,12 @@ function unreadEntry(talk, { conv, unread, markedUnread }) {
   return unread || markedUnread
     ? { label: t("Mark as read"), icon: "ticks", run: markRead }
     : { label: t("Mark as unread"), icon: "message", run: markUnread };
+}
+
+/** @param {GroupTalk} talk @returns {Entry | false} */
+function leaveEntry(talk) {
+  const run = () => emit(document.body, "leave-group", talk);
+  return talk.group.value.myRole !== "gone" && { label: t("Leave group"), icon: "leave", danger: true, run };
 }
 
 /** Opens the menu above the list of conversations. @param {Element} at */

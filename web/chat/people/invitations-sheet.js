@@ -22,8 +22,6 @@ const DAYS = [1, 7, 30];
 export class InvitationsSheet extends LiveElement {
   /** @type {Chat} */
   chat = /** @type {any} */ (undefined);
-  /** `conv`: group that is chosen from the start. @type {{ conv?: string }} */
-  detail = {};
   #list = el("section", { class: "card", hidden: true });
   #body = el("div", { class: "sheet-body invitations" });
 
@@ -71,7 +69,7 @@ export class InvitationsSheet extends LiveElement {
           t("{count, plural, one {# day} other {# days}}", { count }),
         ),
       ),
-      groupChoices(this, this.detail.conv),
+      groupChoices(this),
       el("p", { class: "note", text: t("Only the admins of a group can invite people into it.") }),
       error,
       button,

@@ -91,10 +91,9 @@ export async function storedInvite(chat, conv) {
   const secret = localStorage.getItem(storageKey(chat, conv)) ?? undefined;
   if (!secret) return undefined;
   try {
-    // For a member, this request changes nothing. It fails if the secret is out of date.
-    await chat.ask("group.join", { secret });
+    await chat.call("POST /v1/groups/preview", { secret });
   } catch (error) {
-    if (/** @type {{ code?: string }} */ (error).code !== "not_found") return secret;
+    if (!/^(not_found|gone)$/.test(Object(error).code)) return secret;
     forgetInvite(chat, conv);
     return undefined;
   }

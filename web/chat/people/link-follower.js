@@ -29,6 +29,7 @@ export async function followLink(chat, link) {
 async function useLink(chat, link) {
   if (link.kind === "reset") return emit(document.body, "open-sheet", { name: "reset", link });
   const user = chat.me.value?.user;
+  let promised = 0;
   if (link.user !== user) {
     const preview = await loadPreview(link).catch((error) => {
       if (link.kind !== "invite" || error.code !== "gone") throw error;
@@ -37,16 +38,23 @@ async function useLink(chat, link) {
     if (!preview) return void (await acceptInvitation(chat, link));
     if (!(await agreesToFollow(chat, link, preview))) return;
     recordProgress(link, { user, hasPassword: false });
+    promised = preview.groups.length;
   }
   if (link.kind === "join") return emit(document.body, "open-talk", { conv: (await chat.joinGroup(link.secret)).conv });
-  const inviter = await acceptInvitation(chat, link);
+  const inviter = await acceptInvitation(chat, link, promised);
   if (inviter && link.proof) await compareKeys(inviter, link.proof);
 }
 
-/** Joins the groups, and opens the conversation. Returns the inviter. @param {Chat} chat @param {PendingLink} link */
-async function acceptInvitation(chat, { secret }) {
+/**
+ * Joins the groups, and opens the conversation. Returns the inviter.
+ *
+ * @param {Chat} chat @param {PendingLink} link @param {number} [promised] Number of groups in the question to the user.
+ */
+async function acceptInvitation(chat, { secret }, promised = 0) {
   // After a registration, this call completes any interrupted step.
   const { by, groups } = await chat.call("POST /v1/invitations/accept", { secret });
+  if (groups.length < promised)
+    await tell(t("The invitation did not work"), t("You could not join every group. Ask an admin to add you."));
   // The link names the inviter. A node could otherwise avoid the comparison by naming nobody.
   const inviter = /^(.+)\./.exec(secret)?.[1];
   const conv = groups[0] ? `g:${groups[0].group}` : inviter && `u:${inviter}`;
@@ -57,7 +65,7 @@ async function acceptInvitation(chat, { secret }) {
 /** Asks the user, unless the link changes nothing. @param {Chat} chat @param {PendingLink} link @param {Preview} preview */
 async function agreesToFollow(chat, link, preview) {
   const user = chat.me.value?.user;
-  if (preview.by?.user === user) {
+  if (link.kind === "invite" && preview.by?.user === user) {
     toast(t("This is your own invitation. Send it to the person you want to invite."));
     return false;
   }

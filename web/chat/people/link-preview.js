@@ -5,7 +5,7 @@ import { bdi } from "../ui/element.js";
 import { server } from "../ui/server.js";
 
 /** @import { PendingLink } from "../ui/pending-link.js" */
-/** @typedef {{ by?: { user: string, name?: string | null } | null, groups: { group: string, title: string }[] }} Preview */
+/** @typedef {{ by?: { user: string, name?: string | null } | null, groups: { group: string, title: string }[], createsAccounts?: boolean }} Preview */
 
 /** Returns the word by which a node tells refusals with the same code apart. @param {unknown} error @returns {string | undefined} */
 export const causeOf = (error) => Object(error).fault?.reason;
@@ -15,9 +15,9 @@ export async function loadPreview({ kind, secret }) {
   if (kind === "invite") return server.call("POST /v1/invitations/preview", { secret });
   const group = await server.call("POST /v1/groups/preview", { secret }).catch((error) => {
     // An older node lacks this call. The attempt to join then tells whether the link works.
-    if (causeOf(error) === "unknown") throw error;
+    if (/^(unknown|expired)$/.test(causeOf(error) ?? "")) throw error;
   });
-  return { groups: group ? [group] : [] };
+  return { by: group?.by, groups: group ? [group] : [], createsAccounts: group?.creates_accounts };
 }
 
 /** Returns a heading such as *Anna invites you to the group Choir*. @param {PendingLink} link @param {Preview} preview */

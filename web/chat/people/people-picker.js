@@ -8,7 +8,7 @@ import { moveInList } from "../ui/sheet.js";
 import { t } from "../i18n/translation.js";
 import { PeopleSearch } from "./people-search.js";
 import { hasWords, searchWords } from "./search-words.js";
-import { fullName, plainName, profileNameOf } from "../ui/names.js";
+import { compareNames, fullName, plainName, profileNameOf } from "../ui/names.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("./people-search.js").Person} Known */
@@ -105,13 +105,13 @@ export class PeoplePicker extends LiveElement {
     return user !== this.chat.me.value?.user && !this.without.has(user);
   }
 
-  /** Returns the people who match: known people before strangers, and in both parts the exact user name first. */
+  /** Returns the people who match: known people before strangers, and in both parts the exact user name first. Known people are sorted by name. */
   #people() {
     const words = searchWords(this.#search.value);
     const { exact, listed = [], isLoading } = this.#remote ?? {};
     const found = [...(exact ? [exact] : []), ...(isLoading && !listed.length ? this.#earlier : listed)];
     const known = knownPeople(this.chat);
-    const people = new Map(known);
+    const people = new Map([...known].sort(([, one], [, other]) => compareNames(one.title, other.title)));
     for (const person of [...found, ...this.chosen.values()]) people.set(person.user, person);
     const rank = (/** @type {Known} */ { user }) => (known.has(user) ? 0 : 2) + (user === words.join(".") ? 0 : 1);
     return [...people.values()]

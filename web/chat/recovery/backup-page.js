@@ -28,6 +28,7 @@ import { skeleton } from "../ui/placeholders.js";
 
 /** @import { Calls, Chat, Device } from "../../client/rookery.js" */
 /** @import { Encryption, Spare, SpareNotice } from "../../e2ee/seal.js" */
+/** @typedef {[label: string, text: string, action: () => unknown]} Way */
 
 export class BackupPage extends LiveElement {
   /** Set before the element is connected. @type {Chat} */
@@ -40,6 +41,7 @@ export class BackupPage extends LiveElement {
   #devices = [];
   #isOff = false;
   #hasPasskeyHere = false;
+  #showsMore = false;
   /** Present address of the chat, if this page is at a former one. @type {string | undefined} */
   #movedTo;
   /** New code, which takes the place of the page. @type {CodeCard | undefined} */
@@ -91,13 +93,6 @@ export class BackupPage extends LiveElement {
     if (this.#card) return;
     const { device, backup, spares } = this.#running;
     const { notices, list } = spares.value;
-    const ways = section(
-      t("Recovery methods"),
-      ...list.flatMap((spare) => this.#spareRows(spare)),
-      this.#codeAdvice(),
-      ...this.#additions(),
-    );
-    const actions = section("", ...this.#backupActions());
     refill(
       this,
       notices.length > 0 && this.#notices(notices),
@@ -108,10 +103,42 @@ export class BackupPage extends LiveElement {
               lacksWorkingSpare(this.#running),
             ),
             this.#error,
-            ...(this.#isStuck ? [actions, ways] : [ways, actions]),
+            ...(this.#lacksBackup ? this.#firstStep() : this.#sections(list)),
           ]
         : [Object.assign(new DeviceApproval(), { chat: this.chat })]),
     );
+  }
+
+  /** @param {readonly Spare[]} spares */
+  #sections(spares) {
+    const ways = section(
+      t("Recovery methods"),
+      ...spares.flatMap((spare) => this.#spareRows(spare)),
+      this.#codeAdvice(),
+      ...this.#additions().map((way) => this.#row("add", ...way)),
+    );
+    const actions = section("", ...this.#backupActions());
+    return this.#isStuck ? [actions, ways] : [ways, actions];
+  }
+
+  get #lacksBackup() {
+    const { backup, spares } = this.#running;
+    return backup.value.state === "none" && !spares.value.list.length && this.#additions().length > 0;
+  }
+
+  /** Returns one button that turns the backup on: with the user's passkey, or else with a code. All other actions are folded. */
+  #firstStep() {
+    const ways = this.#additions();
+    const [[label, , action]] = ways.splice(this.#hasPasskeyHere ? 0 : -1, 1);
+    const button = this.#button(label, action);
+    button.className = "button primary wide";
+    const more = el(
+      "details",
+      { class: "more-ways", open: this.#showsMore, ontoggle: () => (this.#showsMore = more.open) },
+      el("summary", { text: t("More options"), "data-for": "more" }),
+      section("", ...ways.map((way) => this.#row("add", ...way)), ...this.#backupActions()),
+    );
+    return [el("div", { class: "inset" }, button), more];
   }
 
   /** @param {readonly SpareNotice[]} notices */
@@ -180,14 +207,14 @@ export class BackupPage extends LiveElement {
     return el("div", { class: "inset notices" }, el("p", { text }));
   }
 
+  /** Returns the ways to add a spare key, the code last. @returns {Way[]} */
   #additions() {
     if (!this.#running.spares.value.canAdd || this.#isOff) return [];
-    return [
-      !!this.#credentials &&
-        !this.#movedTo &&
-        this.#row("add", t("Use a passkey"), t("Your fingerprint, face or screen lock"), () => this.#addPasskey()),
-      this.#row("add", t("Create a recovery code"), t("To print or to write down"), () => this.#addCode()),
-    ];
+    /** @type {Way} */
+    const passkey = [t("Use a passkey"), t("Your fingerprint, face or screen lock"), () => this.#addPasskey()];
+    /** @type {Way} */
+    const code = [t("Create a recovery code"), t("To print or to write down"), () => this.#addCode()];
+    return this.#credentials && !this.#movedTo ? [passkey, code] : [code];
   }
 
   /** Whether this device cannot read the backup, and so writes none. */

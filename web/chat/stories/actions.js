@@ -4,10 +4,13 @@ import { loadSend, newCid, sendOnce } from "../../client/internal.js";
 import { clusterTime, stories, STORY_S } from "./inbox.js";
 import { audienceOf, cidsOf, ownOf, peopleOf, receivers } from "./rules.js";
 
-/** @import { Chat, Conv, Message, PreparedFile } from "../../client/rookery.js" */
+/** @import { Chat, Conv, Conversation, Message, PreparedFile } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/internal.js" */
 /** @import { Story } from "./inbox.js" */
 /** @import { Audience, OwnStory, Person } from "./rules.js" */
+
+/** Key in the table `self` of the contacts in the nodes' last answer. */
+const CONFIRMED = "story contacts";
 
 /** @param {Chat} chat */
 const inner = (chat) => /** @type {Client} */ (chat);
@@ -40,17 +43,32 @@ export const mute = (chat, user, on) => changeSettings(chat, `u:${user}`, { stor
  * @param {Chat} chat
  */
 export async function contacts(chat) {
-  const { user: me, requests } = inner(chat);
+  const { user: me } = inner(chat);
   const isPerson = (/** @type {string} */ user) =>
     user !== me && !chat.blocked.value.has(user) && !chat.person(user).value.bot;
   const listed = chat.conversations.value.filter(
     ({ conv, request }) => conv[0] === "u" && !request && isPerson(conv.slice(2)),
   );
+  const guess = () => listed.flatMap((each) => (seemsContact(chat, each) ? each.conv : []));
   const convs = listed.map(({ conv }) => conv);
-  // Without a connection, a chat with messages counts: that of a stranger would be a request.
-  const guess = () => listed.flatMap(({ conv, last }) => (last ? [] : conv));
-  const strangers = chat.link.value.state === "live" ? await requests.strangersAmong(convs).catch(guess) : guess();
-  return convs.filter((conv) => !strangers.includes(conv)).map((conv) => conv.slice(2));
+  const found = chat.link.value.state === "live" ? await confirmedContacts(chat, convs).catch(guess) : guess();
+  return found.map((conv) => conv.slice(2));
+}
+
+/** Asks the nodes, and keeps their answer for times without a connection. @param {Chat} chat @param {readonly Conv[]} convs */
+async function confirmedContacts(chat, convs) {
+  const { data, requests } = inner(chat);
+  const others = new Set(await requests.nonContactsAmong(convs));
+  const row = convs.filter((conv) => !others.has(conv));
+  if (requests.areAllKnown) void data.commit([{ table: "self", key: CONFIRMED, row }]);
+  return row;
+}
+
+/** Judges a listed chat without the nodes. Where requests apply, that of a stranger would be one. @param {Chat} chat @param {Conversation} conversation */
+function seemsContact(chat, { conv, last }) {
+  const { requests, tables, user } = inner(chat);
+  if (requests.areAllKnown === false) return !!last;
+  return last?.from === user || !!tables.self.get(CONFIRMED)?.includes(conv);
 }
 
 /** The contacts that the user has chosen last. @param {Chat} chat @returns {Audience} */

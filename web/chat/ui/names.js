@@ -2,7 +2,7 @@
 //
 // The user's nickname for a person replaces the display name. It is private, so no text for other users may come from here.
 
-import { t } from "../i18n/translation.js";
+import { language, t } from "../i18n/translation.js";
 import { cleanName, firstName, Namesakes, peopleIn, withUserName } from "./namesakes.js";
 
 /** @import { Chat, Conversation } from "../../client/rookery.js" */
@@ -76,3 +76,12 @@ export function fullTitle(chat, conv) {
   const title = chat.conversations.value.find((each) => each.conv === conv)?.title ?? id;
   return needsUserName(chat, { conv, title }) ? withUserName(id, title) : cleanName(title);
 }
+
+/** Whether a stored profile is that of a bot. Reading a person could cause a request. @param {Chat} chat @param {string} user */
+export const isKnownBot = (chat, user) => !!(/** @type {Client} */ (chat).tables.people.get(user)?.bot);
+
+/** @type {Intl.Collator | undefined} */
+let collator;
+
+/** Compares two names by the alphabet of the chat's language. @param {string} a @param {string} b */
+export const compareNames = (a, b) => (collator ??= new Intl.Collator(language, { numeric: true })).compare(a, b);

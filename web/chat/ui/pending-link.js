@@ -1,7 +1,7 @@
 // Pending link: the link with a secret that this tab has opened and not finished. It survives a reload and a sign-in.
 //
 //   #invite/SECRET[/PROOF]  creates an account, and joins groups
-//   #join/SECRET            joins a group
+//   #join/SECRET            joins a group, and creates an account if the server lets its admin invite
 //   #reset/SECRET           replaces a forgotten password
 
 import { listAddress, setListAddress } from "./layers.js";

@@ -85,6 +85,7 @@ async function move(visit) {
     return JSON.parse((await chat.talk("u:anna").sendFile(new File(["Hello Ben"], "1"))).body);
   });
   await press(old, "Turn on");
+  await old.getByText("More options").click();
   await addPasskey(old);
 
   await expire(visit.cluster, file.id);

@@ -5,6 +5,7 @@ import { until } from "../../client/tests/cluster.js";
 import { browserTest, enterPassword, messages, say, talkTo, TICK, UNREACHABLE } from "../support/browser.js";
 import { filesWith } from "../support/disk-search.js";
 import { becomes } from "../support/eventually.js";
+import { backdate } from "../support/tokens.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "../support/browser.js" */
@@ -122,6 +123,27 @@ async function revocations(pair) {
   await pair.goesOn("logged out everywhere");
 }
 
+/** @param {Pair} pair */
+async function expiry(pair) {
+  const { ann, user, visit } = pair;
+  const list = ann.locator("talk-list");
+  const old = await backdate(visit.cluster, await list.evaluate(({ chat }) => chat.data.session.token), 400);
+  await list.evaluate(
+    ({ chat }, token) => chat.data.commit([{ table: "self", key: "session", row: { ...chat.data.session, token } }]),
+    old,
+  );
+  for (let visits = 0; visits < 2; visits++) {
+    await ann.reload();
+    await ann.getByRole("heading", { name: "Welcome back, Ann" }).waitFor();
+    await ann.getByRole("status").filter({ hasText: "Your session has ended" }).waitFor();
+    await becomes(() => ann.getByLabel("User name").inputValue(), user);
+  }
+  await ann.locator("#password:focus").fill("correct horse");
+  await ann.keyboard.press("Enter");
+  await ann.getByRole("link", { name: "Bob" }).click();
+  await pair.goesOn("expired");
+}
+
 /** @param {Pair} pair @param {number} ahead */
 async function wrongClock(pair, ahead) {
   await pair.ann.evaluate((text) => localStorage.setItem("clock", text), `${ahead}`);
@@ -138,6 +160,7 @@ browserTest(
     pair.bob = await visit.encryptedClient("Bob");
     await talkTo(ann, visit.user("bob"));
     await pair.goesOn("first visit");
+    await expiry(pair);
     await revocations(pair);
     for (const days of [3, -3]) await wrongClock(pair, days * DAY);
     assert.equal(await filesWith(visit.cluster.data, "Wolpertinger"), 0);

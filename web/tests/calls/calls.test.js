@@ -114,6 +114,15 @@ browserTest("one device answers, and the others stop ringing", async (visit) => 
   await ended(ann, cem);
 });
 
+browserTest("a call to somebody who has never written says that it may not ring", async (visit) => {
+  const [ann, { user }] = [await sharedPerson(visit, "Ann"), await visit.encryptedClient("Kai")];
+  await talkTo(ann, user);
+  await ann.getByRole("button", { name: "Voice call" }).click();
+  await call(ann).getByText("It may not ring").waitFor();
+  await press(ann, "Hang up");
+  await ended(ann);
+});
+
 browserTest("declined and missed calls are told apart, and can be answered later", async (visit) => {
   const context = await visit.profile();
   await context.clock.install();

@@ -1,5 +1,6 @@
 // Browser tests of calls in groups, with the microphones and cameras that Chromium simulates.
 
+import assert from "node:assert/strict";
 import { assertAbsent, browserTest, messages, ready } from "../support/browser.js";
 import { eventually } from "../support/eventually.js";
 import { call, ended, flows, group, press, sharedPerson, tile } from "./call-pages.js";
@@ -58,6 +59,43 @@ browserTest("nobody answers the call of a group", async (visit) => {
   await messages(ann).getByText("Voice call, no answer").waitFor();
   await messages(bob).getByText("Missed voice call").waitFor();
 });
+
+browserTest(
+  "a call in a large group asks first and rings nobody, and a member may be unable to ring",
+  async (visit) => {
+    const crowd = await Promise.all(["Fay", "Gus", "Hal", "Ida", "Jon"].map((name) => visit.encryptedClient(name)));
+    const people = [sharedPerson(visit, "Ann"), sharedPerson(visit, "Bob")];
+    const [ann, bob] = await group(
+      "Club",
+      people,
+      crowd.map(({ user }) => user),
+    );
+    const signals = [];
+    crowd[0].on("signal", ({ body }) => signals.push(JSON.parse(body).type));
+    const conv = await ann.locator("talk-view").evaluate((view) => view.conv);
+    await ann.locator("talk-list").evaluate(({ chat }, id) => chat.talk(id).update({ control: "admins" }), conv);
+    await bob.getByRole("button", { name: "Voice call" }).waitFor({ state: "detached" });
+    await bob.getByRole("log").getByText("allowed only admins to call").waitFor();
+    await crowd[1].signal(conv, JSON.stringify({ call: "unwanted", leg: "a", n: 1, type: "ring", people: { a: "x" } }));
+    await crowd[1].talk(conv).send("Sorry");
+    await messages(bob).getByText("Sorry").waitFor();
+
+    await ann.getByRole("button", { name: "Video call" }).click();
+    await ann.getByText("rings nobody in a group of this size").waitFor();
+    await ann.getByRole("button", { name: "Start a call" }).click();
+    await ann.getByText("Waiting for others to join").waitFor();
+    const join = bob.getByRole("button", { name: "Join the call: 1 person" });
+    await join.waitFor();
+    await assertAbsent(call(bob));
+    await join.click();
+    await Promise.all([ann, bob].map((page) => flows(page)));
+    assert.deepEqual([...new Set(signals.slice(1))], ["running"]);
+    await press(bob, "Hang up");
+    await ann.getByText("Waiting for others to join").waitFor();
+    await press(ann, "Hang up");
+    await ended(ann, bob);
+  },
+);
 
 browserTest("the seventh person cannot join", async (visit) => {
   const [bob, finn] = [await sharedPerson(visit, "Bob"), await visit.plainClient("Finn")];

@@ -3,9 +3,11 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import WebSocket from "ws";
 import { assertAbsent, browserTest, messages, settled } from "../support/browser.js";
 import { ChatScene, PHONE } from "../support/chat-scene.js";
 import { becomes } from "../support/eventually.js";
+import { tokenFor } from "../support/tokens.js";
 
 /**
  * In a wide window, where the list of chats changes too. The page has about 1,000 elements. The margins allow for each check
@@ -14,6 +16,8 @@ import { becomes } from "../support/eventually.js";
 const BUDGETS = {
   open: { styles: 800, layouts: 7, transactions: 8 },
   send: { styles: 90, layouts: 10, transactions: 16 },
+  members: { styles: 800, layouts: 7 },
+  search: { styles: 500, layouts: 6 },
   receive: { styles: 60, layouts: 8, transactions: 11 },
 };
 /** Measurements of each step. The lowest count is the step's own, because background work of the page only adds to it. */
@@ -126,4 +130,44 @@ browserTest("a small change costs little, however large the page is", async (vis
   await becomes(() => page.title(), "(1) Rookery");
   await page.evaluate(() => dispatchEvent(new Event("visibilitychange")));
   await becomes(() => talk.messages.value.at(-1).state, "read");
+});
+
+/** The first login with a token creates its account. */
+async function firstLogin(url, token, device) {
+  const socket = new WebSocket(`${url.replace("http", "ws")}/v1/socket`);
+  await once(socket, "message");
+  socket.send(JSON.stringify({ id: "1", op: "auth", d: { token, device } }));
+  const [reply] = await once(socket, "message");
+  assert.ok(JSON.parse(reply).ok, `${reply}`);
+  socket.close();
+}
+
+browserTest("the info of a group of 1,000 and its search draw only the first members", async (visit) => {
+  const page = await visit.join("Ann");
+  const members = Array.from({ length: 999 }, (_, index) => `member${index}`);
+  const { token, device } = await page.locator("talk-list").evaluate(({ chat }) => chat.data.session);
+  const left = [...members];
+  const enter = async () => {
+    while (left.length) await firstLogin(visit.url, await tokenFor(visit.cluster, token, left.pop()), device);
+  };
+  await Promise.all(Array.from({ length: 32 }, enter));
+  await page.locator("talk-list").evaluate(async ({ chat }, users) => {
+    location.hash = (await chat.createGroup("Town", users)).conv;
+  }, members);
+  await page.locator("talk-view header").getByText("1,000 members").waitFor();
+  const rows = () => page.evaluate(() => document.querySelectorAll("member-list li").length);
+
+  await assertBudget("members", async (earlier) => {
+    if (earlier) await page.getByRole("button", { name: "Close" }).click();
+    return countsOf(page, async () => {
+      await page.evaluate(() => document.querySelector("talk-view .identity").click());
+      await becomes(rows, 31);
+    });
+  });
+  const search = page.getByRole("searchbox", { name: "Search members" });
+  await assertBudget("search", async (earlier) => {
+    await search.fill("member9");
+    await becomes(rows, 31);
+    return countsOf(page, () => page.keyboard.type(`${earlier}`).then(() => becomes(rows, (count) => count < 31)));
+  });
 });

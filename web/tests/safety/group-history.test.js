@@ -29,7 +29,6 @@ browserTest("people who are invited to an imported chat see it as the admin's wo
   await checkAccessibility(ann, "history setting");
   await click(/Invite link/);
   await click("Create invite link");
-  await ann.getByText("Above 2,048 devices, nobody can send encrypted messages").waitFor();
   await bob.goto(await becomes(() => ann.locator("output.address").textContent(), /^http/));
   await bob.getByRole("button", { name: "Join", exact: true }).click();
   await bob.getByText("New members get all earlier messages").waitFor();
