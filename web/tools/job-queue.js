@@ -63,6 +63,8 @@ async function runJob(job) {
     child.once("error", ({ message }) => done(message)).once("close", (code, signal) => done(code ?? `${signal}`));
   });
   const seconds = (performance.now() - started) / 1_000;
+  if (child.killed)
+    output += `\nstopped after ${seconds.toFixed(0)} s: the test after the last one shown probably hangs`;
   console.log(`\n== ${job.name}: ${status === 0 ? "passed" : `FAILED with ${status}`}, ${seconds.toFixed(1)} s`);
   console.log(output.replace(/^SKIPPED .*\n/gm, "").trimEnd());
   return { job, isPassed: status === 0, seconds, processorSeconds: secondsOf(times), output };

@@ -56,13 +56,15 @@ function startUntil(device, text) {
   const started = device.start();
   const { encryption } = device;
   const real = encryption.open.bind(encryption);
-  const reached = new Promise((hold) => {
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  const reached = new Promise((resolve) => {
     encryption.open = async (message) => {
-      if (message.body === text) await new Promise(hold);
+      if (message.body === text) await (resolve(), released);
       return real(message);
     };
   });
-  return { reached, finish: () => reached.then((release) => (release(), started)) };
+  return { reached, finish: () => reached.then(() => (release(), started)) };
 }
 
 test("a backlog of several chats is read and written in batches", { skip }, async (t) => {

@@ -43,15 +43,18 @@ async function approve(old, next) {
   return next;
 }
 
-/** Holds back the next fitting result of a method. Resolves then with the function that lets it go. */
+/** Holds back the next fitting result of a method, and those of overlapping calls. Resolves then with the function that lets all go. */
 function delay(object, method, isFitting) {
   const real = object[method].bind(object);
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
   return new Promise((held) => {
     object[method] = async (...given) => {
       const result = await real(...given);
       if (!isFitting(...given)) return result;
       object[method] = real;
-      await new Promise(held);
+      held(release);
+      await released;
       return result;
     };
   });
