@@ -41,7 +41,7 @@ pub struct Rules {
     links: BTreeMap<NodeId, LinkHistory>,
     /// Time of each node's last report by its own clock, and the time of its arrival.
     heard: BTreeMap<NodeId, (Duration, Duration)>,
-    /// Present causes, each with the time since which it lasts.
+    /// Present and unrefuted causes, each with the time since which it lasts.
     suspected: BTreeMap<Cause, Duration>,
     unfit: Option<Unfit>,
     /// Time at which the node last had a cause.
@@ -111,7 +111,7 @@ impl Rules {
             own.bad_links.extend(history.fault(is_long, now).map(|fault| (*peer, fault)));
         }
         seen.reports.insert(self.me, own.clone());
-        let cause = self.confirm(self.causes(&seen), now);
+        let cause = self.confirm(&self.causes(&seen), &self.unrefuted(&seen), now);
         self.unfit = self.verdict(cause, now).map(|unfit| self.with_handover(unfit, &seen));
         seen.reports.insert(self.me, Report { unfit: self.unfit, ..own });
         seen.reports
@@ -157,7 +157,6 @@ impl Rules {
 
     /// Returns all present causes.
     fn causes(&self, Observation { disk, peers, reports, .. }: &Observation) -> Vec<Cause> {
-        let usual = |figure: fn(&Report) -> Duration| upper_median(reports.values().map(figure));
         // A disk that hangs for seconds stands out even among nodes that send no figures.
         let older =
             peers.iter().filter(|(peer, link)| link.is_some() && !reports.contains_key(peer));
@@ -169,27 +168,50 @@ impl Rules {
         });
         let mut causes: Vec<Cause> =
             hung.map(|(operation, _)| Cause::HungDisk(*operation)).collect();
+        causes.extend(self.slowness_among(&reports.values()));
+        let blamed = blamed_ends(reports);
+        causes.extend(blamed.get(&self.me).filter(|_| is_minority(blamed.len(), peers.len() + 1)));
+        causes
+    }
+
+    /// Returns the ways in which this node is much slower than most of these reports say.
+    fn slowness_among<'a>(
+        &self,
+        reports: &(impl Iterator<Item = &'a Report> + Clone),
+    ) -> Vec<Cause> {
+        let usual = |figure: fn(&Report) -> Duration| upper_median(reports.clone().map(figure));
+        let mut causes = Vec::new();
         if stands_out(self.flush.median(), usual(|report| report.flush)) {
             causes.push(Cause::SlowDisk);
         }
         if stands_out(self.starvation.median(), usual(|report| report.lateness)) {
             causes.push(Cause::Starved);
         }
-        let blamed = blamed_ends(reports);
-        causes.extend(blamed.get(&self.me).filter(|_| is_minority(blamed.len(), peers.len() + 1)));
         causes
     }
 
-    /// Returns the first cause that has lasted long enough. A persisting one has.
-    fn confirm(&mut self, causes: Vec<Cause>, now: Duration) -> Option<Cause> {
-        let since = |cause| (cause, self.suspected.get(&cause).copied().unwrap_or(now));
-        self.suspected = causes.into_iter().map(since).collect();
+    /// Returns the slowness that the remaining reports do not refute, while some are missing. A
+    /// starved node loses its links again and again, and must not begin to count anew each time.
+    fn unrefuted(&self, Observation { peers, reports, .. }: &Observation) -> Vec<Cause> {
+        if peers.keys().all(|peer| reports.contains_key(peer)) {
+            return Vec::new();
+        }
+        self.slowness_among(&peers.keys().filter_map(|peer| reports.get(peer)))
+    }
+
+    /// Returns the first present cause that has lasted long enough. A persisting one has.
+    fn confirm(&mut self, causes: &[Cause], unrefuted: &[Cause], now: Duration) -> Option<Cause> {
+        self.suspected.retain(|cause, _| causes.contains(cause) || unrefuted.contains(cause));
+        for cause in causes {
+            self.suspected.entry(*cause).or_insert(now);
+        }
         let has_lasted = |(cause, since): &(&Cause, &Duration)| match cause {
             _ if self.unfit.is_some_and(|it| it.cause == **cause && !it.is_recovering) => true,
             Cause::Starved | Cause::SlowDisk => now >= **since + SLOW_FOR,
             Cause::Link(..) | Cause::HungDisk(_) => now >= **since + CONFIRMED_AFTER,
         };
-        self.suspected.iter().find(has_lasted).map(|(cause, _)| *cause)
+        let mut present = self.suspected.iter().filter(|(cause, _)| causes.contains(cause));
+        present.find(has_lasted).map(|(cause, _)| *cause)
     }
 
     /// Returns the verdict, still without a handover.

@@ -176,6 +176,37 @@ fn a_slow_disk_and_a_starved_processor_are_found_within_ten_seconds() {
 }
 
 #[test]
+fn a_starved_node_is_found_although_it_loses_its_links_meanwhile() {
+    let mut cluster = Cluster::of(3);
+    cluster.node(1).tick.lateness = ms(400);
+    cluster.stays_fit(4_500);
+    cluster.cuts = [(1, 2), (1, 3)].into();
+    // Without reports to compare, it gives no verdict.
+    cluster.stays_fit(4_500);
+    cluster.cuts.clear();
+    cluster.pass(300);
+    assert_eq!(cluster.causes(), [(1, Cause::Starved)]);
+}
+
+#[test]
+fn a_suspicion_ends_when_the_only_reachable_node_is_slow_too() {
+    let mut cluster = Cluster::of(3);
+    cluster.node(1).tick.lateness = ms(400);
+    cluster.stays_fit(4_500);
+    cluster.node(3).runs = false;
+    cluster.node(2).tick.lateness = ms(400);
+    cluster.stays_fit(6_000);
+    cluster.node(2).tick.lateness = ms(1);
+    cluster.stays_fit(3_000);
+    cluster.node(3).runs = true;
+    cluster.node(3).boot += 1;
+    // The first node counts anew from the return of the third one.
+    cluster.stays_fit(4_500);
+    cluster.pass(1_500);
+    assert_eq!(cluster.causes(), [(1, Cause::Starved)]);
+}
+
+#[test]
 fn a_node_that_is_late_because_of_its_own_work_is_fit() {
     let mut cluster = Cluster::of(3);
     cluster.node(1).tick = Tick { lateness: ms(900), was_busy: true };

@@ -18,7 +18,7 @@ use crate::{Plant, Scenario, planted, told};
 
 const SEEDS: u64 = 60;
 /// Seeds with which a search has found a fault.
-const FAILED_SEEDS: [u64; 6] = [
+const FAILED_SEEDS: [u64; 7] = [
     // The clock of a killed node was ahead, and its dead sockets displaced the new ones.
     5_000_019,
     5_000_023,
@@ -30,6 +30,8 @@ const FAILED_SEEDS: [u64; 6] = [
     334_395_638,
     // The chat resumed 2.15 s after a kill.
     335_695_703,
+    // A starved node lost its links every few seconds, and with them its suspicion.
+    723_225_415,
 ];
 
 fn number(name: &str) -> Option<u64> {
