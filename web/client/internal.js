@@ -22,6 +22,7 @@ export { renamed, visualTypeOf } from "./media/visual-type.js";
 export { startWorker } from "./media/workers.js";
 export { isDeletion, messageIn } from "./messages/notices.js";
 export { hasDisappeared } from "./model/call-record.js";
+export { answeredIdOf, concerns } from "./model/concern.js";
 export { PREVIEW_PICTURE_MAX } from "./model/content-fields.js";
 export { bodyOf, clientFieldsOf, readUnnamed } from "./model/content-parser.js";
 export { newCid } from "./model/draft.js";
