@@ -76,7 +76,9 @@ export class CommandSource {
     const face = avatar({ title: fullName(this.#chat, user), id: user, size: 32 });
     return {
       nodes: [face, el("span", { class: "item-text" }, ...lines)],
-      take: (input) => input.setRangeText(`${text} `, 0, end, "end"),
+      text: `${text} `,
+      start: 0,
+      end,
     };
   }
 }

@@ -9,13 +9,13 @@ import { disappearing } from "../messages/disappearing.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
-import { CompletionList } from "../messages/completion-list.js";
 import { membersOf, mentionSource, mentionsIn } from "../messages/mention-list.js";
 import { withNames, withUserNames } from "../messages/mention-names.js";
 import { followMessage } from "../messages/present-message.js";
 import { fillQuote } from "../messages/quote.js";
 import { duration } from "../messages/duration.js";
 import { bodyWith, mediaOf, writtenText } from "../messages/message-text.js";
+import { TextField } from "../messages/text-field.js";
 import { PreviewBar } from "../previews/preview-bar.js";
 import { fitTextArea } from "../ui/text-area.js";
 import { toastError } from "../ui/toast.js";
@@ -38,7 +38,8 @@ export class ComposeBox extends LiveElement {
   /** Set before the element is connected. @type {Context} */
   context = /** @type {any} */ (undefined);
 
-  #input = el("textarea", { rows: 1, "aria-label": t("Message"), enterKeyHint: "enter", dir: "auto" });
+  /** Set when the element is connected. @type {TextField} */
+  #field = /** @type {any} */ (undefined);
   #send = el("button", { type: "submit", class: "send" });
   #banner = el("div", { class: "banner", hidden: true });
   /** @type {{ message: Message, edit: boolean } | undefined} */
@@ -49,8 +50,6 @@ export class ComposeBox extends LiveElement {
   #typed = false;
   /** Text that was in the input before a correction began. */
   #before = "";
-  /** @type {CompletionList | undefined} */
-  #completions;
   /** @type {import("../media/voice-recorder.js").VoiceRecorder | undefined} */
   #recorder;
   /** A new recording would replace one that is about to be shown. @type {Promise<void> | undefined} */
@@ -74,9 +73,15 @@ export class ComposeBox extends LiveElement {
         },
         icon(name),
       );
-    const commands = new CommandSource(this, talk.conv, () => this.#completions?.update());
+    const commands = new CommandSource(this, talk.conv, () => this.#field.completions.update());
     const members = mentionSource(() => membersOf(talk), this.context.me);
-    this.#completions = new CompletionList(this.#input, [commands, members]);
+    this.#field = new TextField({
+      label: t("Message"),
+      sources: [commands, members],
+      onChange: () => this.#changed(),
+      onSubmit: () => this.#submit(),
+    });
+    const { input, completions } = this.#field;
     const form = this.#form;
     form.addEventListener("submit", (event) => {
       event.preventDefault();
@@ -93,7 +98,7 @@ export class ComposeBox extends LiveElement {
       el(
         "div",
         { class: "input" },
-        this.#input,
+        input,
         tool("smile", t("Emoji"), (at) => void this.#toggleEmoji(at).catch(toastError)),
         tool("camera", t("Take a photo"), () => chooseFiles("camera", (files) => void this.attach(files))),
       ),
@@ -105,16 +110,10 @@ export class ComposeBox extends LiveElement {
       event.preventDefault();
       if (event.pointerType !== "mouse" && this.#isVoice && !this.#recorder) this.#hold(event);
     });
-    this.#input.addEventListener("paste", (event) => {
-      const files = filesOf(event.clipboardData);
-      if (!files.length) return;
-      event.preventDefault();
-      void this.attach(files);
-    });
-    this.#input.addEventListener("input", () => this.#changed());
-    this.#input.addEventListener("keydown", (event) => this.#key(event));
+    input.addEventListener("paste", (event) => this.#pasteFiles(event));
+    input.addEventListener("keydown", (event) => this.#key(event));
     const closed = el("p", { class: "closed", hidden: true });
-    this.replaceChildren(this.#completions.element, this.#banner, form, closed);
+    this.replaceChildren(completions.element, this.#banner, form, closed);
     form.before(this.#previews.element, this.#botBar.element);
     this.watch(encryptionOf(talk.conv), ({ state, bots }) => {
       this.#previews.isEncrypted = state === "encrypted";
@@ -139,7 +138,7 @@ export class ComposeBox extends LiveElement {
               : "",
         );
         // The members can arrive after the user has begun a name.
-        this.#completions?.update();
+        completions.update();
       });
     } else {
       const user = talk.conv.slice(2);
@@ -165,9 +164,9 @@ export class ComposeBox extends LiveElement {
       if (draft === knownDraft || this.#about?.edit) return;
       knownDraft = draft;
       // Another tab can change the draft. While the user types here, this input is right.
-      const isActive = document.activeElement === this.#input || this.querySelector("emoji-panel");
-      if ((isActive && this.#typed) || draft === this.#input.value) return;
-      this.#input.value = draft;
+      const isActive = this.#field.hasFocus || this.querySelector("emoji-panel");
+      if ((isActive && this.#typed) || draft === this.#field.value) return;
+      this.#field.value = draft;
       this.#resize();
     });
     void this.#restoreReply();
@@ -176,7 +175,7 @@ export class ComposeBox extends LiveElement {
     // A refusal brings an edit back, and another tab can begin or end one.
     const followEdit = () => {
       if (this.#about?.edit && !talk.draftEdit) this.#end();
-      else if (!this.#input.value && !this.#about) void this.#restoreEdit();
+      else if (!this.#field.value && !this.#about) void this.#restoreEdit();
     };
     const chat = /** @type {import("../../client/internal.js").Client} */ (this.chat);
     this.onDisconnect(
@@ -218,8 +217,8 @@ export class ComposeBox extends LiveElement {
 
   /** @param {Message} message @param {string} body */
   #showEdit(message, body) {
-    this.#before = this.#input.value;
-    this.#input.value = withNames(membersOf(this.context.talk), writtenText({ ...message, body }));
+    this.#before = this.#field.value;
+    this.#field.value = withNames(membersOf(this.context.talk), writtenText({ ...message, body }));
     this.#showBanner(message, true);
   }
 
@@ -235,7 +234,25 @@ export class ComposeBox extends LiveElement {
 
   /** Puts the cursor into the input. @override */
   focus() {
-    this.#input.focus({ preventScroll: true });
+    this.#field.focus();
+  }
+
+  /** Takes a paste that has happened outside of the input. @param {ClipboardEvent} event */
+  paste(event) {
+    this.focus();
+    if (this.#pasteFiles(event)) return;
+    event.preventDefault();
+    const text = event.clipboardData?.getData("text/plain");
+    if (text) this.#field.insert(text);
+  }
+
+  /** Returns whether the clipboard has files. @param {ClipboardEvent} event */
+  #pasteFiles(event) {
+    const files = filesOf(event.clipboardData);
+    if (!files.length) return false;
+    event.preventDefault();
+    void this.attach(files);
+    return true;
   }
 
   /** @param {Message} message */
@@ -273,7 +290,7 @@ export class ComposeBox extends LiveElement {
       context: this.context,
       files,
       original,
-      text: about || !this.#about ? this.#input.value : "",
+      text: about || !this.#about ? this.#field.value : "",
       replyTo: about?.message,
       done: () => this.#clear(),
       announce,
@@ -283,8 +300,8 @@ export class ComposeBox extends LiveElement {
   /** Adds the content that another app has shared. The user still sends it. @param {{ text: string, files: File[] }} shared */
   async receive({ text, files }) {
     if (this.#about?.edit) this.#end();
-    this.#input.value = [this.#input.value, text].filter(Boolean).join("\n");
-    if (text) this.#changed();
+    const { length } = this.#field.value;
+    if (text) this.#field.insert(length ? `\n${text}` : text, length, length);
     await this.attach(files);
   }
 
@@ -307,14 +324,15 @@ export class ComposeBox extends LiveElement {
     if (!this.context.group)
       return this.sendBeside((talk, options) => /** @type {Talk} */ (talk).post({ body: text, ...options }));
     if (this.#about?.edit) this.#end();
-    this.#input.value = `${text.includes("@") ? text : `${text}@${bot}`} ${this.#input.value}`;
-    this.#changed();
     this.focus();
+    this.#field.insert(`${text.includes("@") ? text : `${text}@${bot}`} `, 0, 0);
+    const { input, value } = this.#field;
+    input.setSelectionRange(value.length, value.length);
   }
 
   /** Whether the button is for a recording, because there is no text to send. */
   get #isVoice() {
-    return this.matches(".recording") || (!this.#about?.edit && !this.#input.value.trim());
+    return this.matches(".recording") || (!this.#about?.edit && !this.#field.isFilled);
   }
 
   /** A finger holds the button: it records until it leaves. A short touch is a click. @param {PointerEvent} down */
@@ -402,7 +420,7 @@ export class ComposeBox extends LiveElement {
 
   /** Text of the input, as a message has it. */
   get #text() {
-    return withUserNames(membersOf(this.context.talk), this.#input.value);
+    return withUserNames(membersOf(this.context.talk), this.#field.value);
   }
 
   /** @param {Message} message */
@@ -460,7 +478,7 @@ export class ComposeBox extends LiveElement {
     this.#about = undefined;
     this.#endFollowing();
     if (edit) {
-      this.#input.value = this.#before;
+      this.#field.value = this.#before;
       this.context.talk.draftEdit = undefined;
     }
     this.#banner.hidden = true;
@@ -501,7 +519,7 @@ export class ComposeBox extends LiveElement {
   /** Empties the input after its text was sent. */
   #clear() {
     if (!this.#about?.edit) {
-      this.#input.value = "";
+      this.#field.value = "";
       this.context.talk.write("");
       this.#end();
       void this.#restoreEdit();
@@ -512,52 +530,40 @@ export class ComposeBox extends LiveElement {
   /** @param {Element} button */
   async #toggleEmoji(button) {
     const { toggleEmojiPanel } = await import("../emoji/panel.js");
-    toggleEmojiPanel(this, this.#input, button);
+    toggleEmojiPanel(this, this.#field, button);
   }
 
   #changed() {
     this.#typed = true;
-    this.#completions?.update();
     if (this.#about?.edit) this.#keepEdit(this.#about.message);
-    else this.context.talk.write(this.#input.value);
+    else this.context.talk.write(this.#field.value);
     this.#resize();
   }
 
   /** @param {KeyboardEvent} event */
   #key(event) {
-    if (this.#completions?.key(event)) {
-      event.preventDefault();
-      event.stopPropagation();
-      return;
-    }
-    // On a phone, Enter is the only way to begin a line. The button sends.
-    const phone = matchMedia("(pointer: coarse)").matches && !matchMedia("(any-pointer: fine)").matches;
-    if (event.key === "Enter" && !event.shiftKey && !phone) {
-      event.preventDefault();
-      this.#submit();
-    } else if (event.key === "ArrowUp" && !this.#input.value && !event.altKey) {
-      event.preventDefault();
-      emit(this, "reply-to-last");
-    }
+    if (event.key !== "ArrowUp" || this.#field.value || event.altKey) return;
+    event.preventDefault();
+    emit(this, "reply-to-last");
   }
 
   #label() {
     const seconds = disappearing(this.context.talk);
     const text = seconds ? t("Message, disappears after {time}", { time: duration(seconds) }) : t("Message");
-    if (this.#input.placeholder !== text) this.#input.placeholder = text;
+    if (this.#field.input.placeholder !== text) this.#field.input.placeholder = text;
   }
 
   #showBots() {
     if (this.#about?.edit) this.#botBar.update("");
-    else this.#botBar.update(this.#input.value, this.#about?.message.from);
+    else this.#botBar.update(this.#field.value, this.#about?.message.from);
   }
 
   #resize() {
     this.#showBots();
-    void this.#previews.update(this.#about?.edit ? "" : this.#input.value);
-    this.classList.toggle("filled", this.#input.value.trim() !== "");
+    void this.#previews.update(this.#about?.edit ? "" : this.#field.value);
+    this.classList.toggle("filled", this.#field.isFilled);
     this.#showButton();
-    fitTextArea(this.#input);
+    fitTextArea(this.#field.input);
   }
 }
 customElements.define("compose-box", ComposeBox);

@@ -8,31 +8,34 @@ import { EmojiPicker } from "./picker.js";
 import { StickerPicker } from "./sticker-picker.js";
 
 /** @import { ComposeBox } from "../conversation/compose-box.js" */
+/** @import { TextField } from "../messages/text-field.js" */
 
-/** Opens the panel, or closes it. @param {ComposeBox} box @param {HTMLTextAreaElement} input @param {Element} button */
-export function toggleEmojiPanel(box, input, button) {
+/** Opens the panel, or closes it. @param {ComposeBox} box @param {TextField} field @param {Element} button */
+export function toggleEmojiPanel(box, field, button) {
   const open = box.querySelector("emoji-panel");
   if (open instanceof EmojiPanel) open.returnToInput();
-  else box.append(new EmojiPanel(box, input, button));
+  else box.append(new EmojiPanel(box, field, button));
 }
 
 class EmojiPanel extends LiveElement {
   #box;
+  #field;
   #input;
   #button;
   #isDocked = matchMedia("(pointer: coarse)").matches;
 
-  /** @param {ComposeBox} box @param {HTMLTextAreaElement} input @param {Element} button */
-  constructor(box, input, button) {
+  /** @param {ComposeBox} box @param {TextField} field @param {Element} button */
+  constructor(box, field, button) {
     super();
     this.#box = box;
-    this.#input = input;
+    this.#field = field;
+    this.#input = field.input;
     this.#button = button;
   }
 
   connectedCallback() {
     const emoji = new EmojiPicker(this.#box.chat, (text, click) => {
-      this.#replace(this.#input.selectionStart, text);
+      this.#field.insert(text);
       // After a choice with the mouse, Enter sends the message.
       if (!this.#isDocked && click.detail > 0) this.#input.focus();
     });
@@ -103,13 +106,7 @@ class EmojiPanel extends LiveElement {
     const { value, selectionStart: start, selectionEnd: end } = this.#input;
     // One emoji can consist of many characters: a flag, a family.
     const last = new Intl.Segmenter().segment(value).containing(start - 1);
-    this.#replace(start === end && last ? last.index : start, "");
-  }
-
-  /** Replaces the text up to the end of the selection. @param {number} start @param {string} text */
-  #replace(start, text) {
-    this.#input.setRangeText(text, start, this.#input.selectionEnd, "end");
-    this.#input.dispatchEvent(new Event("input"));
+    this.#field.insert("", start === end && last ? last.index : start);
   }
 }
 customElements.define("emoji-panel", EmojiPanel);

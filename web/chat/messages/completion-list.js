@@ -1,25 +1,35 @@
-// Completion list above the input: suggestions for a begun mention or command.
+// Completion list above a text field: suggestions for a begun mention or command.
 
 import { el } from "../ui/element.js";
 
-/** `take` changes the input. @typedef {{ nodes: Node[], take: (input: HTMLTextAreaElement) => void }} Suggestion */
+/** `text` replaces the input from `start` to `end`. @typedef {{ nodes: Node[], text: string, start: number, end: number }} Suggestion */
 /** `suggest` gets the text before the cursor. @typedef {{ label: string, suggest: (before: string) => Suggestion[] }} Source */
 
+/** Number of created lists, for their ids. */
+let lists = 0;
+
 export class CompletionList {
-  element = el("ul", { class: "mentions", role: "listbox", id: "mentions", hidden: true });
+  element = el("ul", { class: "mentions", role: "listbox", id: `completions-${++lists}`, hidden: true });
   #input;
   #sources;
+  #insert;
   /** @type {Suggestion[]} */
   #found = [];
   #chosen = 0;
 
-  /** @param {HTMLTextAreaElement} input @param {readonly Source[]} sources The first one with suggestions is shown. */
-  constructor(input, sources) {
+  /**
+   * @param {HTMLTextAreaElement} input
+   * @param {readonly Source[]} sources The first one with suggestions is shown.
+   * @param {(suggestion: Suggestion) => void} insert
+   */
+  constructor(input, sources, insert) {
     this.#input = input;
     this.#sources = sources;
+    this.#insert = insert;
+    if (!sources.length) return;
     input.setAttribute("aria-autocomplete", "list");
-    input.setAttribute("aria-controls", "mentions");
-    input.addEventListener("blur", () => this.#close());
+    input.setAttribute("aria-controls", this.element.id);
+    input.addEventListener("blur", () => this.close());
   }
 
   /** Looks at the text before the cursor. Called after each change of the input. */
@@ -50,19 +60,18 @@ export class CompletionList {
       this.#show();
       this.element.children[this.#chosen].scrollIntoView({ block: "nearest" });
     } else if (key === "Enter" || key === "Tab") this.#take(this.#found[this.#chosen]);
-    else if (key === "Escape") this.#close();
+    else if (key === "Escape") this.close();
     else return false;
     return true;
   }
 
   /** @param {Suggestion} suggestion */
-  #take({ take }) {
-    take(this.#input);
-    this.#close();
-    this.#input.dispatchEvent(new Event("input", { bubbles: true }));
+  #take(suggestion) {
+    this.#insert(suggestion);
+    this.close();
   }
 
-  #close() {
+  close() {
     this.#found = [];
     this.#show();
   }
@@ -75,7 +84,7 @@ export class CompletionList {
           "li",
           {
             role: "option",
-            id: `mention-${index}`,
+            id: `${this.element.id}-${index}`,
             class: "item",
             "aria-selected": index === this.#chosen,
             // The input keeps the focus, and the keyboard of a phone stays open.
@@ -86,7 +95,7 @@ export class CompletionList {
         ),
       ),
     );
-    if (this.#found.length) this.#input.setAttribute("aria-activedescendant", `mention-${this.#chosen}`);
+    if (this.#found.length) this.#input.setAttribute("aria-activedescendant", `${this.element.id}-${this.#chosen}`);
     else this.#input.removeAttribute("aria-activedescendant");
   }
 }

@@ -1,23 +1,15 @@
 // Completion of `@` and the beginning of a name, above the input of a group.
 
-import { fold } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el } from "../ui/element.js";
 import { labelOf } from "./mention-names.js";
+import { searchMention } from "./mention-search.js";
 
 /** @import { GroupTalk, Talk } from "../../client/rookery.js" */
 /** @import { Member } from "./mention-names.js" */
 
 const MOST = 6;
-/** Unfinished mention. Chinese and Japanese have no space before it, and their keyboards write a wide `@`. */
-const BEGUN = /(?<![\p{sc=Latin}\w@./-])[@＠]([\p{L}\p{M}\p{N}._-]*)$/u;
-
-/** Whether a text begins a name of a member. Chinese and Japanese names have no spaces. @param {string} typed @param {Member} member */
-function beginsName(typed, { user, name = "", nickname = "" }) {
-  const text = fold(typed);
-  return fold(` ${user} ${name} ${nickname}`).includes(/^[\p{sc=Han}\p{sc=Hiragana}]/u.test(text) ? text : ` ${text}`);
-}
 
 /** @param {Talk} talk @returns {readonly Member[]} */
 export const membersOf = (talk) => /** @type {Partial<GroupTalk>} */ (talk).group?.value.members ?? [];
@@ -26,15 +18,16 @@ export const membersOf = (talk) => /** @type {Partial<GroupTalk>} */ (talk).grou
 export const mentionSource = (members, me) => ({
   label: t("Members"),
   suggest(before) {
-    const begun = BEGUN.exec(before);
-    const found = begun ? members().filter((member) => member.user !== me && beginsName(begun[1], member)) : [];
-    return found.slice(0, MOST).map(({ user, name = user, nickname = name }) => ({
+    const { start, found } = searchMention(members(), before);
+    const others = found.filter(({ user }) => user !== me);
+    return others.slice(0, MOST).map(({ user, name = user, nickname = name }) => ({
       nodes: [
         avatar({ title: nickname, id: user, size: 32 }),
         el("span", { class: "item-text" }, el("b", {}, bdi(nickname)), el("small", {}, bdi(`@${user}`))),
       ],
-      take: (input) =>
-        input.setRangeText(`@${labelOf({ user, name }, members())} `, begun?.index ?? 0, before.length, "end"),
+      text: `@${labelOf({ user, name }, members())} `,
+      start,
+      end: before.length,
     }));
   },
 });
