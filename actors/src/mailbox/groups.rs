@@ -162,6 +162,9 @@ impl Mailbox {
         };
         let key = Ledger::key(&send.from, &send.cid);
         held.admit(&send.from, key, send.content.kind.is_silent())?;
+        if now.level >= CONTROL_LEVEL && send.content.claims_admin() {
+            held.admit_as_admin(&send.from, key)?;
+        }
         held.record_kind(&send.content.kind, now.level);
         let at = now.time_after(self.log.newest_at());
         let n = self.log.head().next();

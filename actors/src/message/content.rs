@@ -11,7 +11,10 @@ use crate::ids::{Conversation, Kind, MessageId};
 /// Valid values of `ttl_s`: 5 seconds to 30 days.
 pub const TTL_S: RangeInclusive<u32> = 5..=2_592_000;
 
-/// Content of a message. Nodes store and forward it, but never interpret it.
+/// Key in the client's data by which a sender claims to be an admin of the group.
+const ADMIN_KEY: &str = "as_admin";
+
+/// Content of a message. Nodes store and forward it, but never interpret the body.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Content {
     /// Type of the body. Only clients interpret it.
@@ -140,6 +143,20 @@ impl Content {
         self.kind.as_str() == ".mls" && self.extra.ttl_s().is_none() && self.body.contains(' ')
     }
 
+    /// Returns whether the client's data has `"as_admin":true`, at any depth and in any spelling.
+    #[must_use]
+    pub(crate) fn claims_admin(&self) -> bool {
+        let client = self.extra.client().filter(|it| it.contains(ADMIN_KEY) || it.contains('\\'));
+        let Some(client) = client else { return false };
+        let mut text = client.to_ascii_lowercase();
+        text.retain(|letter| !letter.is_ascii_whitespace());
+        for letter in ADMIN_KEY.chars() {
+            let escaped = format!("\\u{:04x}", u32::from(letter));
+            text = text.replace(&escaped, &letter.to_string());
+        }
+        text.contains(&format!("\"{ADMIN_KEY}\":true"))
+    }
+
     /// Returns whether only shards of level 2 can store the message.
     #[must_use]
     pub const fn needs_level_2(&self) -> bool {
@@ -198,6 +215,20 @@ mod tests {
             assert_eq!(urgent.needs_level_2(), ttl_s.is_some());
             assert_eq!((&*urgent.at_level(1), &*urgent.at_level(2)), (&usual, &*urgent));
         }
+    }
+
+    #[test]
+    fn no_spelling_hides_the_claim_to_be_an_admin() {
+        let claims = |client: &str| {
+            let (kind, extra) = (Kind::parse(".mls").unwrap(), Extra::Client(client.into()));
+            Content { kind, body: "".into(), reply_to: None, extra }.claims_admin()
+        };
+        assert!(claims(r#"{"as_admin":true}"#));
+        assert!(claims("{\"a\":1, \"as_admin\"\n:\ttrue}"));
+        assert!(claims(r#"{"\u0061s\u005Fadmi\u006e":true}"#));
+        assert!(!claims(r#"{"as_admin":false}"#));
+        assert!(!claims(r#"{"mentions":["as_admin"]}"#));
+        assert!(!claims(r#"{"quote":"\"as_admin\":true"}"#));
     }
 
     #[test]

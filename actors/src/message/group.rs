@@ -13,7 +13,8 @@ pub const TITLE_BYTES_MAX: usize = 256;
 /// Maximum length of an icon, and of a status, in bytes.
 pub const TEXT_BYTES_MAX: usize = 1024;
 
-/// First level with the setting `control`, terms of links, and entries about both.
+/// First level with the setting `control`, terms of links, entries about both, and the check of
+/// `client.as_admin`.
 pub const CONTROL_LEVEL: u8 = 6;
 
 /// Members who can post in a group. Silent messages, such as reactions, are open to all members.

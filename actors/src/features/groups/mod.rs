@@ -277,6 +277,20 @@ impl Group {
         Ok(())
     }
 
+    /// Checks the claim of a message that its sender is an admin. Receivers cannot do that later,
+    /// because the history has no roles. A refusal stays, as in [`Group::admit`].
+    pub(crate) fn admit_as_admin(&mut self, from: &UserId, post: u128) -> Result<(), Refusal> {
+        let hash = post.rotate_left(64);
+        if self.refused.contains(hash) {
+            return Err(Refusal::NotAnAdmin);
+        }
+        if !self.is_admin(from) {
+            self.refused.add(hash);
+            return Err(Refusal::NotAnAdmin);
+        }
+        Ok(())
+    }
+
     /// Sets the number of shards, which only a restore changes.
     pub(crate) fn set_shards(&mut self, shards: u16) {
         (self.shards, self.index.roster) = (shards, None);

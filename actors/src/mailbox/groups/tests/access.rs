@@ -63,6 +63,21 @@ fn only_admins_post_if_they_say_so_but_all_members_react() {
 }
 
 #[test]
+fn only_an_admin_can_claim_to_be_one() {
+    let mut club = Bench::new();
+    club.create("ann", &["bob"]).unwrap();
+    let mut claim = |from: &str, cid: &str, level: u8| {
+        let mut send = post(from, cid);
+        let extra = Extra::Client(r#"{"as_admin":true}"#.into());
+        send.content = Arc::new(Content { extra, ..(*send.content).clone() });
+        club.group.append(send, MessageId(77), Now { level, ..AT }, &mut Vec::new()).map(drop)
+    };
+    assert_eq!(claim("bob", "b1", CONTROL_LEVEL - 1), Ok(()), "older replicas accept it");
+    assert_eq!(claim("bob", "b2", CONTROL_LEVEL), Err(Refusal::NotAnAdmin));
+    assert_eq!(claim("ann", "a1", CONTROL_LEVEL), Ok(()));
+}
+
+#[test]
 fn one_request_changes_the_title_and_the_posters() {
     let mut club = Bench::new();
     club.create("ann", &["bob"]).unwrap();
