@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 
 use crate::bot::{Bot, BotSession, ENCRYPTION};
 use crate::refusal::Refusal;
-use crate::store::content::{Content, Place};
+use crate::store::content::{CLOSE_POLL, Content, Place};
 use crate::store::records::{Action, Record, State};
 use crate::store::settings::Stage;
 use crate::store::{Stored, Tables};
@@ -213,6 +213,7 @@ async fn submit<'a>(
         Action::Pin { target, is_on } => {
             (".pin", if *is_on { "📌" } else { "" }.to_owned(), Some(shown(bot, *target)?))
         }
+        Action::ClosePoll { target } => (CLOSE_POLL, String::new(), Some(shown(bot, *target)?)),
         Action::Edit { target } => {
             let mid = shown(bot, *target)?;
             (".edit", bot.store.with(|it| edited_body(it, *target, content))?, Some(mid))

@@ -6,15 +6,15 @@ use rookery_client::media::{self, SizedAttachment};
 use serde::Deserialize;
 
 use crate::account::Account;
-use crate::store::content::{Content, File, POLL, Place, Playable, Poll};
+use crate::store::content::{CLOSE_POLL, Content, File, POLL, Place, Playable, Poll};
 use crate::store::held::Arrival;
 use crate::store::records::{Action, Origin, Record, State};
 use crate::store::{Stored, Tables};
 use crate::text::Text;
 
 /// Kinds of content that become updates.
-pub(super) const KINDS: [&str; 7] =
-    ["text", media::KIND, POLL, ".edit", ".press", ".vote", ".addressed"];
+pub(super) const KINDS: [&str; 8] =
+    ["text", media::KIND, POLL, ".edit", ".press", ".vote", CLOSE_POLL, ".addressed"];
 /// Maximum number of options in a poll that becomes an update. Each reply to it repeats them.
 const RECEIVED_OPTIONS_MAX: usize = 100;
 /// Number of characters in a `mid`.
@@ -41,6 +41,7 @@ pub(super) fn keep(tables: &Tables, message: &Arrival) -> Stored<()> {
     match message.kind.as_str() {
         ".press" => press(tables, message),
         ".vote" => vote(tables, message),
+        CLOSE_POLL => close_poll(tables, message),
         ".edit" => edit(tables, message),
         ".addressed" => addressed(tables, message),
         _ => post(tables, message)?.map_or(Ok(()), |record| tables.add(record).map(drop)),
@@ -122,6 +123,21 @@ fn vote(tables: &Tables, message: &Arrival) -> Stored<()> {
     let record = |action| record_of(message, action, Content::default());
     tables.add(record(Action::Vote { target: target.id, options }))?;
     tables.add(Record { mid: None, ..record(Action::Tally { target: target.id }) }).map(drop)
+}
+
+fn close_poll(tables: &Tables, message: &Arrival) -> Stored<()> {
+    let is_admin = message.as_admin && message.conv.starts_with("g:");
+    let permitted = target_of(tables, message)?.filter(|it| is_admin || it.from == message.from);
+    let Some(mut target) = permitted else { return Ok(()) };
+    let Some(poll) = target.content.poll.as_mut().filter(|it| !it.is_closed) else { return Ok(()) };
+    poll.is_closed = true;
+    tables.save(&target)?;
+    // The bot counts only the votes in its own polls.
+    if target.state == State::Received {
+        return Ok(());
+    }
+    let action = Action::Tally { target: target.id };
+    tables.add(record_of(message, action, Content::default())).map(drop)
 }
 
 fn addressed(tables: &Tables, message: &Arrival) -> Stored<()> {

@@ -10,6 +10,8 @@ use crate::buttons::Buttons;
 use crate::text::Text;
 
 pub(crate) const POLL: &str = "poll";
+/// Kind of the silent message that closes a poll.
+pub(crate) const CLOSE_POLL: &str = ".close-poll";
 /// Beginning of a text that clients show as a location.
 const MAP: &str = "📍 https://www.openstreetmap.org/?mlat=";
 /// Loudness of a voice message that the bot does not decode: the same in all parts.
@@ -81,7 +83,7 @@ pub(crate) struct Poll {
     pub(crate) solution: Option<usize>,
     /// Chosen options of each user.
     pub(crate) votes: BTreeMap<String, Vec<usize>>,
-    /// Whether the bot has stopped counting.
+    /// Whether its author or an admin has closed the poll.
     pub(crate) is_closed: bool,
 }
 

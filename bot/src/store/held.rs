@@ -24,6 +24,9 @@ pub(crate) struct Arrival {
     pub(crate) body: String,
     pub(crate) reply_to: Option<String>,
     pub(crate) ttl_s: Option<u32>,
+    /// Whether the message has `client.as_admin`, which nodes accept only from a group's admin.
+    #[serde(default)]
+    pub(crate) as_admin: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,14 +44,18 @@ pub(crate) enum Reason {
 }
 
 impl From<Message> for Arrival {
-    fn from(Message { mid, conv, from, at, kind, body, reply_to, ttl_s, .. }: Message) -> Self {
-        Self { mid, conv, from, at, kind, body, reply_to, ttl_s }
+    fn from(message: Message) -> Self {
+        let Message { mid, conv, from, at, kind, body, reply_to, client, ttl_s, .. } = message;
+        let as_admin = client.is_some_and(|it| it["as_admin"].as_bool() == Some(true));
+        Self { mid, conv, from, at, kind, body, reply_to, ttl_s, as_admin }
     }
 }
 
 impl From<Arrival> for Message {
-    fn from(Arrival { mid, conv, from, at, kind, body, reply_to, ttl_s }: Arrival) -> Self {
-        let (device, seq, client, erased) = (String::new(), 0, None, false);
+    fn from(arrival: Arrival) -> Self {
+        let Arrival { mid, conv, from, at, kind, body, reply_to, ttl_s, as_admin } = arrival;
+        let client = as_admin.then(|| serde_json::json!({"as_admin": true}));
+        let (device, seq, erased) = (String::new(), 0, false);
         Self { mid, conv, from, device, seq, at, kind, body, reply_to, client, ttl_s, erased }
     }
 }

@@ -120,7 +120,10 @@ pub(crate) enum Action {
         target: u64,
         options: Vec<usize>,
     },
-    /// The numbers of a poll have changed.
+    ClosePoll {
+        target: u64,
+    },
+    /// The numbers of a poll have changed, or an admin has closed it.
     Tally {
         target: u64,
     },

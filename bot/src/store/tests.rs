@@ -43,10 +43,10 @@ fn add_group(tables: &Tables, id: &str, title: &str, member: &str) -> Stored<()>
 fn arrives(tables: &Tables, conv: &str, from: &str, kind: &str, body: &str) -> Stored<bool> {
     let before = tables.newest_id()?;
     let (conv, from, kind, body) = (conv.into(), from.into(), kind.into(), body.into());
-    let mid = format!("mid{before}");
+    let (mid, at) = (format!("mid{before}"), before + 1);
     pass(
         tables,
-        Arrival { mid, conv, from, at: before + 1, kind, body, reply_to: None, ttl_s: None },
+        Arrival { mid, conv, from, at, kind, body, reply_to: None, ttl_s: None, as_admin: false },
     )?;
     Ok(tables.next_update(before + 1)?.is_some())
 }
@@ -101,7 +101,8 @@ fn the_files_of_a_person_keep_their_ids_and_end_with_the_message() {
             let (conv, from, kind) = ("g:A".into(), "ann".into(), ".edit".into());
             let (mid, body, reply_to) =
                 (letter.into(), media(letter).to_string(), Some("mid0".into()));
-            pass(tables, Arrival { mid, conv, from, at: 1, kind, body, reply_to, ttl_s: None })?;
+            let (at, ttl_s, as_admin) = (1, None, false);
+            pass(tables, Arrival { mid, conv, from, at, kind, body, reply_to, ttl_s, as_admin })?;
         }
         tables.confirm_before(u64::MAX)?;
         assert_eq!([1, 2, 3].map(|id| letter_of(tables, id)), [Some('a'), None, Some('b')]);

@@ -50,12 +50,19 @@ pub(super) async fn edit_buttons(bot: &Bot, given: &Parameters) -> Result<Value,
 }
 
 pub(super) async fn stop_poll(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
-    let mut target = own(bot, given).await?;
-    let poll =
-        target.content.poll.as_mut().ok_or_else(|| Refusal::invalid("message is not a poll"))?;
-    poll.is_closed = true;
-    let object = objects::poll(target.id, poll);
-    bot.store.with(|tables| tables.save(&target)).map(|()| object)
+    let no_poll = || Refusal::invalid("message is not a poll");
+    let target = own(bot, given).await?;
+    if !target.content.poll.as_ref().ok_or_else(no_poll)?.is_closed {
+        act(bot, given, &target, Action::ClosePoll { target: target.id }, "", "stopped").await?;
+    }
+    bot.store.with(|tables| {
+        // Votes can have arrived during the delivery.
+        let mut newest = tables.record(target.id)?.ok_or_else(no_poll)?;
+        let poll = newest.content.poll.as_mut().ok_or_else(no_poll)?;
+        poll.is_closed = true;
+        let object = objects::poll(target.id, poll);
+        tables.save(&newest).map(|()| object)
+    })
 }
 
 pub(super) async fn delete(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {

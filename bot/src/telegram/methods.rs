@@ -54,8 +54,8 @@ methods! { |bot, given|
     ["sendLocation" => messages::send_location(bot, &given).await]
     /// Shows the emoji and the number as a text
     ["sendDice" => messages::send_dice(bot, &given).await]
-    /// No poll is anonymous, and a quiz does not show its solution. After a stop, people can still vote,
-    /// but the bot does not count it
+    /// No poll is anonymous, and a quiz does not show its solution. A stop closes the poll for
+    /// everybody
     ["sendPoll" => messages::send_poll(bot, &given).await, "stopPoll" => changes::stop_poll(bot, &given).await]
     /// Never a message that is erased or has disappeared. A forwarded one has a mark, but no author
     [

@@ -27,7 +27,7 @@ pub(super) const KINDS: &[(&[&str], &str)] = &[
         "Texts, files, locations and polls, and the lines `new_chat_members` and `left_chat_member`",
     ),
     (&["callback_query"], "Only for a button that the message offers"),
-    (&["poll_answer", "poll"], "Votes in the polls of the bot"),
+    (&["poll_answer", "poll"], "Votes in the polls of the bot, and their closing by an admin"),
     (
         &["my_chat_member", MEMBERS],
         "Changes of the bot's membership, and of that of others. The second must be in `allowed_updates`",
