@@ -72,7 +72,7 @@ const LAYERS = [
   ],
   ["file-keeper.js", "erase-requests.js", "repeater.js", "attention.js"],
   ["talk.js", "connection.js", "archive.js", "queries.js", "report.js", "search.js", "message-port.js"],
-  ["deletion-actions.js", "addressed-messages.js", "edit-drafts.js"],
+  ["deletion-actions.js", "addressed-messages.js", "edit-drafts.js", "answered-authors.js", "unseen-messages.js"],
   ["message-actions.js", "presses.js", "seal.js", "sign-in.js", "erasure.js", "group-readers.js"],
   ["views/", "media/"],
   ["sources/"],

@@ -410,6 +410,7 @@ export class Leader {
     if (n) this.#wire?.run((rules) => rules.ack(n));
     chat.requests.follow(received);
     const isLive = chat.link.value.state === "live";
+    chat.talks.loadAnswered(arrived);
     for (const row of arrived) if (isLive || row.at > Date.now() - FRESH) chat.talks.announce(row);
     const convs = new Set(received.flatMap((frame) => (frame.n && frame.d?.conv) || []));
     const hasSettings = isLive && convs.has(`u:${chat.user}`);

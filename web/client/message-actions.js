@@ -5,7 +5,7 @@ import { ensurePreparingLeader, hasOriginal } from "./outbox/originals.js";
 import { findRow, retry } from "./outbox/rows.js";
 import * as withdrawals from "./outbox/withdrawals.js";
 
-/** @import { ContentFields, Conversation, Message } from "./rookery.js" */
+/** @import { Conversation, Draft, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Timer } from "./model/timer.js" */
 /** @import { Talk } from "./talk.js" */
@@ -24,7 +24,7 @@ export function sendPoll(talk, question, options, many = false) {
 /**
  * Sends a silent message about another one.
  *
- * @param {Talk} talk @param {Message} message @param {string} kind @param {string} body @param {ContentFields} [fields]
+ * @param {Talk} talk @param {Message} message @param {string} kind @param {string} body @param {Partial<Draft>} [fields]
  */
 async function annotate(talk, { mid }, kind, body, fields) {
   if (mid) await talk.post({ ...fields, kind, body, replyTo: mid });
@@ -33,9 +33,12 @@ async function annotate(talk, { mid }, kind, body, fields) {
 /** @param {Talk} talk @param {Message} message @param {string} emoji */
 export const react = (talk, message, emoji) => annotate(talk, message, ".reaction", emoji);
 
-/** @param {Talk} talk @param {Message} message @param {string} text @param {ContentFields} [fields] */
-export const edit = (talk, message, text, { spans, buttons } = {}) =>
-  annotate(talk, message, ".edit", text, { spans, buttons });
+/** @param {Talk} talk @param {Message} message @param {string} text @param {Partial<Draft>} [fields] */
+export function edit(talk, message, text, { spans, buttons, mentions } = {}) {
+  // Nodes see the list, and could tell an edit from a reaction by an empty one.
+  const hasList = mentions && (mentions.length > 0 || message.mentions.length > 0);
+  return annotate(talk, message, ".edit", text, { spans, buttons, ...(hasList && { client: { mentions } }) });
+}
 
 /** @param {Talk} talk @param {Message} message @param {readonly number[]} options */
 export const vote = (talk, message, options) => annotate(talk, message, ".vote", JSON.stringify(options));

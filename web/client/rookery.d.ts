@@ -195,7 +195,7 @@ export interface Chat {
   /**
    * `message`: a message arrived that the user is not looking at. Only one tab of a browser gets this event, to make a
    * sound or a notification. Messages that arrived long before cause no event, and neither do muted conversations,
-   * unless the message mentions the user.
+   * unless the message concerns the user: it mentions the user, or replies to the user's message in a group.
    */
   on(event: "message", listener: (message: Message, talk: Talk) => void): () => void;
   /**
@@ -271,8 +271,10 @@ export interface Conversation {
   /** Newest reaction of another user to a message `mid` of this user, until a newer message arrives. It counts as read. */
   readonly reaction?: { readonly from: string; readonly emoji: string; readonly mid: string; readonly at: number };
   readonly unread: number;
-  /** Set while an unread message on this device mentions the user. */
+  /** Set while an unread message on this device concerns the user: a mention, or a reply to the user's message in a group. */
   readonly mentioned?: boolean;
+  /** Number of such messages, read or not, that were not given to `Talk.see`. Reading on another device counts as seeing. */
+  readonly unseen?: number;
   /** Users who are typing in this conversation now. */
   readonly typing: readonly string[];
   /** Text that was entered and not sent. */
@@ -342,8 +344,11 @@ export interface Talk {
 
   /** Sets the user's reaction to a message; an empty text takes it back. */
   react(message: Message, emoji: string): Promise<void>;
-  /** Replaces the text of an own message, with its spans and buttons. Missing ones are removed. */
-  edit(message: Message, text: string, fields?: Pick<ContentFields, "spans" | "buttons">): Promise<void>;
+  /**
+   * Replaces the text of an own message, with its spans and buttons. Missing ones are removed. `mentions` replaces the
+   * mentioned users if it is given, and notifies nobody.
+   */
+  edit(message: Message, text: string, fields?: Pick<Draft, "spans" | "buttons" | "mentions">): Promise<void>;
   /**
    * Sends the `data` of a button to the author of its message. Needs a connection and the encryption. Resolves with the answer,
    * or with undefined after a minute.
@@ -380,6 +385,8 @@ export interface Talk {
 
   /** Finds a message by its `mid`, for example the answered one. Undefined if it does not exist. */
   find(mid: string): Promise<Message | undefined>;
+  /** Like `find`, among the messages on this device. The nodes do not learn the `mid`. */
+  findStored(mid: string): Promise<Message | undefined>;
   /** Adds a message and its neighbours to `messages`, for a jump to it. At either end of a gap, loads a part of the gap. */
   around(message: Message): Promise<void>;
 
@@ -387,6 +394,10 @@ export interface Talk {
    * Marks all messages up to this one as read; without an argument, all. Call it when the user has really seen them.
    */
   read(upTo?: Message): void;
+  /** Takes messages of `messages` out of `Conversation.unseen`; without an argument, all. So does `read` without one. */
+  see(messages?: readonly Message[]): void;
+  /** Finds the oldest message that counts in `Conversation.unseen`. */
+  firstUnseen(): Promise<Message | undefined>;
   /**
    * Reports the current text of the input. The text is stored as the draft, for all tabs. The others get typing events,
    * as often as the protocol allows.
@@ -535,6 +546,14 @@ export interface ContentFields {
   spans?: readonly Span[];
   /** Rows of buttons: up to 100 buttons, and 8 in a row. Show them only below the message of a bot, and not in a message request. */
   buttons?: readonly (readonly Button[])[];
+  /** Group message that a private reply answers. Get it with `findStored` of that group. */
+  quote?: Quote;
+}
+
+/** Place of a message in a group. */
+export interface Quote {
+  readonly conv: Conv;
+  readonly mid: string;
 }
 
 /** Styled part of a text, in UTF-16 units. It can reach beyond the text. */
@@ -557,6 +576,7 @@ export interface Draft extends ContentFields {
   /** Default: `text`. */
   kind?: string;
   body: string;
+  /** Answered message. A `Message` of a group, in a draft for a user, makes a private reply: it is sent as `quote`. */
   replyTo?: Message | string;
   /** Data for your own program, at most 1 KiB. */
   client?: object;

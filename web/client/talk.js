@@ -5,8 +5,8 @@ import { clear, deleteMessage, isExpired, sendExpiredAgain } from "./deletion-ac
 import { Refusal } from "./http.js";
 import { live } from "./live.js";
 import { canAddress } from "./model/addressees.js";
-import { contentFieldsIn } from "./model/content-fields.js";
-import { sendRequestOf } from "./model/draft.js";
+import { contentFieldsIn, outboxFieldsOf } from "./model/content-fields.js";
+import { sendRequestOf, withQuote } from "./model/draft.js";
 import { permits } from "./model/roles.js";
 import { PIN, isSilent } from "./model/row.js";
 import { TIMER, isTtl, replaces, timerIn } from "./model/timer.js";
@@ -14,6 +14,7 @@ import { isWithdrawalChange } from "./model/withdrawal.js";
 import { waitsForFiles } from "./outbox/order.js";
 import { remove, reportRead, unreportedRead } from "./outbox/rows.js";
 import { press } from "./presses.js";
+import { firstUnseen, see } from "./unseen-messages.js";
 import { deleteCallLine, readCallLines } from "./views/call-lines.js";
 import { FollowedMessages } from "./views/followed-messages.js";
 import { MessageList } from "./views/message-list.js";
@@ -112,6 +113,13 @@ export class Talk {
     return row && this.project(row, stored?.relations ?? (await chat.messages.relations(conv, mid)));
   }
 
+  /** Like `find`, without a request that would tell the nodes the id. @param {string} mid */
+  async findStored(mid) {
+    await this.chat.signedIn;
+    const stored = await this.chat.messages.entry(this.conv, mid);
+    return stored && this.project(stored.row, stored.relations);
+  }
+
   /**
    * Calls `show` with the stored form of a message, and again after each change, until the returned function is called.
    * A deleted message is undefined.
@@ -121,6 +129,11 @@ export class Talk {
    */
   follow(mid, show, known) {
     return this.#followed.add({ mid, show, last: known });
+  }
+
+  /** Like `follow`, with `findStored`. @param {string} mid @param {(message: Message | undefined) => void} show */
+  followStored(mid, show) {
+    return this.#followed.add({ mid, show, isLocal: true });
   }
 
   /** @param {Message} message */
@@ -198,8 +211,9 @@ export class Talk {
   }
 
   /** @param {Parameters<Talk["post"]>} given @returns {Promise<Message>} */
-  #post(...[draft, more]) {
-    const fields = this.chat.options.seal && contentFieldsIn(Object(draft));
+  #post(...[given, more]) {
+    const draft = withQuote(this.conv, given);
+    const fields = this.chat.options.seal && outboxFieldsOf(Object(draft));
     const request = sendRequestOf(this.conv, draft);
     // Only a bot that the author could see may get the message.
     const show = (/** @type {object} */ bots) => Object.assign(request, { bots });
@@ -246,7 +260,7 @@ export class Talk {
     return this.#queued(() => actions.react(this, message, emoji));
   }
 
-  /** @param {Message} message @param {string} text @param {rookery.ContentFields} [fields] */
+  /** @param {Message} message @param {string} text @param {Parameters<rookery.Talk["edit"]>[2]} [fields] */
   edit(message, text, fields) {
     return this.#queued(() => actions.edit(this, message, text, fields));
   }
@@ -356,7 +370,17 @@ export class Talk {
     const seq = upTo ? this.view.seqReadAt(upTo) : received;
     const reported = Math.max(readUpTo, unreportedRead(this.chat.data, this.conv));
     readCallLines(this.chat, this.conv);
+    if (!upTo) this.see();
     if (seq > reported || pastUnread) void reportRead(this.chat, this.conv, Math.max(seq, reported));
+  }
+
+  /** @param {readonly Message[]} [messages] */
+  see(messages) {
+    see(this, messages).catch((error) => console.warn("rookery: cannot mark messages as seen:", error));
+  }
+
+  firstUnseen() {
+    return firstUnseen(this);
   }
 
   /** @param {string} text */
@@ -375,6 +399,18 @@ export class Talk {
 
   set draftReplyTo(mid) {
     if (mid !== this.draftReplyTo) void this.chat.data.commit([{ table: "replies", key: this.conv, row: mid }]);
+  }
+
+  /** Group message that the draft answers privately. A tab of 0.6.0 or before would send a `draftReplyTo` to the nodes. */
+  get draftQuote() {
+    const [conv, mid] = this.chat.tables.replies.get(`quote ${this.conv}`)?.split(" ") ?? [];
+    return contentFieldsIn({ quote: { conv, mid } }).quote;
+  }
+
+  set draftQuote(quote) {
+    const row = quote && `${quote.conv} ${quote.mid}`;
+    if (quote?.mid !== this.draftQuote?.mid)
+      void this.chat.data.commit([{ table: "replies", key: `quote ${this.conv}`, row }]);
   }
 
   get draftEdit() {

@@ -1,5 +1,6 @@
 // Talks: the conversations that the application has used. Passes the notices of writes on to them and to the conversation list.
 
+import { AnsweredAuthors } from "./answered-authors.js";
 import { GroupTalk } from "./groups.js";
 import { Refusal } from "./http.js";
 import { Answers } from "./live.js";
@@ -30,10 +31,12 @@ export class Talks {
   #talks = new Map();
   /** Results of sent messages, by `cid`. */
   #sends = new Answers();
+  #authors;
 
   /** @param {Host} chat */
   constructor(chat) {
     this.#chat = chat;
+    this.#authors = new AnsweredAuthors(chat);
   }
 
   /** Returns the same object for a conversation each time. @param {string} id */
@@ -97,18 +100,30 @@ export class Talks {
     return Promise.all([...this.#talks.values()].map(({ view }) => view.timeline?.idle));
   }
 
-  /** Emits the event `message` for a received message, unless it is read or muted by then. @param {Row} row */
+  /** Emits the event `message` for a received message, unless it is read by then, or muted and of no concern. @param {Row} row */
   announce(row) {
     const chat = this.#chat;
     const { messages } = chat;
-    setTimeout(() => {
-      if (messages !== chat.messages || !messages.summary(row.conv).recent.includes(row.seq)) return;
-      const item = chat.conversations.value.find(({ conv }) => conv === row.conv);
+    const itemOf = () => chat.conversations.value.find(({ conv }) => conv === row.conv);
+    const emit = () => {
+      const { recent, mentions } = messages.summary(row.conv);
+      if (messages !== chat.messages || !recent.includes(row.seq)) return;
+      const item = itemOf();
       const talk = this.get(row.conv);
       const message = talk.project(row, talk.view.timeline?.get(row.mid)?.relations);
-      const isWanted = item && (!isQuiet(item) || message.mentions.includes(chat.user));
-      if (isWanted) chat.emit("message", message, talk);
+      if (item && (!isQuiet(item) || mentions?.includes(row.seq))) chat.emit("message", message, talk);
+    };
+    setTimeout(() => {
+      const isUndecided = messages.summary(row.conv).replies?.some(([seq]) => seq === row.seq);
+      if (isUndecided && messages === chat.messages && isQuiet(itemOf() ?? {}))
+        void this.#authors.load(row.conv).then(emit);
+      else emit();
     }, NOTICE_AFTER);
+  }
+
+  /** Finds out whether received replies concern the user, if the answered messages are not stored. @param {readonly Row[]} rows */
+  loadAnswered(rows) {
+    for (const conv of new Set(rows.map((row) => row.conv))) void this.#authors.load(conv);
   }
 
   /** Tells the tab with the socket which conversations this tab shows, so that their missed messages come first. */

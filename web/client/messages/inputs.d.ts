@@ -24,6 +24,8 @@ export type Input =
   | { type: "deletion"; deletion: Deletion }
   /** The user has read a conversation on this device. */
   | { type: "read"; conv: Conv; seq: number }
+  /** Messages that concern the user have been on the screen. */
+  | { type: "seen"; conv: Conv; seqs: readonly number[] }
   | SavedSettings
   /** The nodes have dropped messages in this part of the log, which this device has not followed. `isStart`: it has begun after them. */
   | { type: "gap"; conv: Conv; range: Range; title?: string; isStart?: boolean }

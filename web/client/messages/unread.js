@@ -4,18 +4,22 @@
 // At the end of an era, the unread messages are *carried*: listed with their old numbers. A message that the new log repeats
 // leaves that list, and is judged like a new one. A lost message stays in it until the user reads the conversation.
 
-import { clientFieldsOf } from "../model/content-parser.js";
+import { concerns } from "../model/concern.js";
 import { hasReceivedSeq, isBlocked, isContent } from "../model/row.js";
 import { carriedOf, hasCarriedList } from "../model/summary.js";
 
 /** @import { Row } from "../model/row.js" */
 /** @import { Carried, Summary } from "../model/summary.js" */
-/** @typedef {"none" | "message" | "mention"} Weight */
+/** `mention`: the message concerns the user. @typedef {"none" | "message" | "mention"} Weight */
 
-/** Returns what a message adds to the badge while it is not read. @param {Row} row @param {string} me @param {{ blocked: readonly string[] }} data @returns {Weight} */
-export function weightOf(row, me, data) {
+/**
+ * Returns what a message adds to the badge while it is not read.
+ *
+ * @param {Row} row @param {string} me @param {{ blocked: readonly string[] }} data @param {Row} [answered] @returns {Weight}
+ */
+export function weightOf(row, me, data, answered) {
   if (row.from === me || !isContent(row) || isBlocked(row, data)) return "none";
-  return clientFieldsOf(row).mentions?.includes(me) ? "mention" : "message";
+  return concerns(row, me, answered) ? "mention" : "message";
 }
 
 /** Returns `countedUpTo`, also for a summary of an earlier release. @param {Summary} summary */

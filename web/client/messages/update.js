@@ -1,5 +1,6 @@
 // Update: the changes of the stored rows that follow from some inputs. It reads only through its lookups, and has no effects.
 
+import { answeredIdOf, concerns } from "../model/concern.js";
 import { DELETE, deletionsIn, withCut } from "../model/deletion.js";
 import { expiredRanges, includes, union } from "../model/ranges.js";
 import { admits, forgotten, needsRole, rolesAfter, withRefusal, withRight } from "../model/roles.js";
@@ -11,6 +12,7 @@ import {
   isContent,
   isEdit,
   isErasable,
+  isMid,
   isSameEra,
   isShownReaction,
   isSilent,
@@ -38,6 +40,7 @@ import {
   weighCarried,
   weightOf,
 } from "./unread.js";
+import { markSeen, pruneUnseen, skipUnseen } from "./unseen.js";
 
 /** @import { Conv, Events } from "../rookery.js" */
 /** @import { Deletion } from "../model/deletion.js" */
@@ -59,6 +62,7 @@ import {
  * @property {Summary} summary Copy that the update changes.
  * @property {number} completeFrom
  * @property {Map<number, Weight>} weights Of the messages that this update has seen, by `seq`.
+ * @property {Map<number, string>} replies Ids of the answered messages that are not stored, by the `seq` of the reply.
  * @property {boolean} [isLastDue] Whether the last message must be derived again.
  * @property {boolean} [isRecounted] Whether the unread messages were compared with the stored rows.
  */
@@ -119,7 +123,10 @@ export class Update {
     this.#rows = new RowChanges(lookups);
     this.#me = me;
     for (const input of inputs) this.#tolerate(() => this.#add(input));
-    for (const { summary, weights } of this.conversations.values()) countUnread(summary, weights);
+    for (const { summary, weights, replies } of this.conversations.values()) {
+      countUnread(summary, weights);
+      pruneUnseen(summary, weights, replies);
+    }
   }
 
   /** Changes of all tables but the summaries. */
@@ -150,7 +157,8 @@ export class Update {
     else if (input.type === "erasure") this.#erase(input.conv, input.mid, { ttl_s: input.ttl_s });
     else if (input.type === "expiry") this.#expire(input.conv, input.mid, input.now);
     else if (input.type === "deletion") this.#delete(input.deletion);
-    else if (input.type === "read") this.#read(input.conv, input.seq, true);
+    else if (input.type === "read") this.#readHere(input.conv, input.seq);
+    else if (input.type === "seen") markSeen(this.#conversation(input.conv).summary, input.seqs);
     else if (input.type === "settings") takeSaved(this.#conversation(input.conv).summary, input);
     else if (input.type === "changeGap") this.#changeGap(input);
     else if (input.type === "gap") this.#gap(input);
@@ -168,7 +176,8 @@ export class Update {
     if (typeof conv !== "string") throw new TypeError("no conversation");
     const stored = this.#stored.summary(conv);
     const base = { ...stored, countedUpTo: countedUpToOf(stored) };
-    conversation = { base, summary: { ...base }, completeFrom: this.#stored.completeFrom(conv), weights: new Map() };
+    const completeFrom = this.#stored.completeFrom(conv);
+    conversation = { base, summary: { ...base }, completeFrom, weights: new Map(), replies: new Map(base.replies) };
     this.conversations.set(conv, conversation);
     return conversation;
   }
@@ -350,6 +359,7 @@ export class Update {
     const hasMoved = this.#follow(old, row);
     if (old && hasMoved && hasReceivedSeq(old, this.#me)) weighCarried(summary, old, "none");
     this.#weigh(row);
+    this.#weighReplies(row);
     // The purge needs the row to find the file and the encryption's copy.
     if (this.deletions.has(row)) return this.#rows.put(purgeChange(row.conv, row.mid));
     if (!isContent(row)) return;
@@ -433,15 +443,33 @@ export class Update {
   /** Judges whether a message counts while it is not read. @param {Row} row */
   #weigh(row) {
     if (row.from === this.#me || !isContent(row) || row.n === 0) return;
-    const { summary, weights } = this.#conversation(row.conv);
+    const { summary, weights, replies } = this.#conversation(row.conv);
     const isRepeated = isSameEra(row, this.#data) && this.#stored.isRepetition(row);
     // A tab of 0.6.0 or before moves a row to the present era, and leaves it carried.
     if (isRepeated) weighCarried(summary, { era: this.#data.era - 1, seq: row.seq }, "none");
     // Without a list, `pastUnread` includes the repeated messages.
     const isCounted = !this.deletions.has(row) && !(isRepeated && !hasCarriedList(summary));
-    const weight = isCounted ? weightOf(row, this.#me, this.#data) : "none";
-    if (isSameEra(row, this.#data)) weights.set(row.seq, weight);
-    else weighCarried(summary, row, weight);
+    const isPresent = isSameEra(row, this.#data);
+    // Pages of read messages need no further reads.
+    const isSettled = isPresent && row.seq <= summary.readUpTo && !summary.skipped?.includes(row.seq);
+    const target = isSettled ? undefined : answeredIdOf(row);
+    const answered = target && isMid(target) ? this.#rows.find(row.conv, target) : undefined;
+    const weight = isCounted ? weightOf(row, this.#me, this.#data, answered) : "none";
+    if (!isPresent) return weighCarried(summary, row, weight);
+    weights.set(row.seq, weight);
+    if (weight === "message" && target && isMid(target) && !answered) replies.set(row.seq, target);
+    else replies.delete(row.seq);
+  }
+
+  /** Judges the unread replies that were stored before their answered message. @param {Row} answered */
+  #weighReplies(answered) {
+    const { conv, mid } = answered;
+    const { weights, replies } = this.#conversation(conv);
+    for (const [seq, target] of replies) {
+      if (target !== mid) continue;
+      replies.delete(seq);
+      if (concerns({ conv, reply_to: target }, this.#me, answered)) weights.set(seq, "mention");
+    }
   }
 
   // Removals
@@ -507,6 +535,7 @@ export class Update {
     const cut = isCut && deletions.presentCut(conv);
     if (!cut) return;
     this.#read(conv, Math.min(cut.seq, summary.received), true);
+    summary.skipped &&= summary.skipped.filter((seq) => seq > cut.seq);
     // The conversation with oneself also has the settings of all others.
     if (conversation.completeFrom <= cut.n + 1 && conv !== `u:${this.#me}`) conversation.completeFrom = 0;
   }
@@ -531,6 +560,12 @@ export class Update {
   /** Another device can have read between a restore and the start of this era. @param {Conv} conv @param {number} seq @param {number} n */
   #readEvent(conv, seq, n) {
     this.#read(conv, seq, n > this.#data.log.head || isBeyondPastReads(this.#conversation(conv).summary, seq));
+  }
+
+  /** Only this device knows which messages the user has passed unseen. @param {Conv} conv @param {number} seq */
+  #readHere(conv, seq) {
+    skipUnseen(this.#conversation(conv).summary, seq);
+    this.#read(conv, seq, true);
   }
 
   /** @param {Conv} conv @param {number} seq @param {boolean} isNew Whether the user has read in the present era, and thus all of the earlier ones. */
@@ -568,7 +603,8 @@ export class Update {
     const conversation = this.#conversation(conv);
     const { summary, weights } = conversation;
     // The new log repeats the messages of the cluster's count. Of the lost ones, the list of the nodes has brought the last.
-    if (summary.unread && summary.last) this.#weigh(summary.last);
+    // The stored row has the mentions without those of edits.
+    if (summary.unread && summary.last) this.#weigh(this.#rows.find(conv, summary.last.mid ?? "") ?? summary.last);
     summary.countedUpTo = 0;
     countUnread(summary, weights);
     weights.clear();
@@ -580,6 +616,7 @@ export class Update {
       { past: { ...past, [this.#data.era]: { at: Math.max(at, summary.at), ...marks, expired } } },
       { unread: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0 },
       { mentions: undefined, expired: undefined, unloaded: undefined, uncheckedAfter: undefined, owedRead: undefined },
+      { skipped: undefined },
       summary.roles && { roles: forgotten(summary.roles) },
       state && { state: { ...state, seq: 0 }, stateAt: summary.stateAt ?? stateAt },
     );

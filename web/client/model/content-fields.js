@@ -1,7 +1,7 @@
 // Content fields: the optional parts of an encrypted content, beside `kind` and `body`. Nodes never get them, and never set them.
 // Other programs can write anything, so each field has a reader that leaves out invalid parts.
 
-/** @import { Button, ContentFields, LinkPreview, Span } from "../rookery.js" */
+/** @import { Button, ContentFields, LinkPreview, Quote, Span } from "../rookery.js" */
 
 /** Maximum size of the picture of a link preview, in bytes. */
 export const PREVIEW_PICTURE_MAX = 8_192;
@@ -15,7 +15,7 @@ const ROW_MAX = 8;
 const LABEL_MAX = 256;
 const DATA_MAX = 64;
 
-const READERS = Object.entries({ preview: readPreview, spans: readSpans, buttons: readButtons });
+const READERS = Object.entries({ preview: readPreview, spans: readSpans, buttons: readButtons, quote: readQuote });
 
 /** Names of all fields. */
 export const CONTENT_FIELDS = READERS.map(([name]) => name);
@@ -25,11 +25,22 @@ export function contentFieldsIn(content) {
   /** @type {Record<string, unknown>} */
   const fields = {};
   for (const [name, read] of READERS) {
-    const given = Object(content)[name];
+    const given = Object(content)[name] ?? (name === "quote" && Object(content).preview?.quote);
     const value = given && read(given);
     if (value) fields[name] = value;
   }
   return fields;
+}
+
+/**
+ * Returns the fields of a draft for its row in the outbox. A tab of 0.6.0 or before would send an unknown field to the nodes.
+ * So the quote waits inside `preview`, which that tab never sends as it is.
+ *
+ * @param {object} draft
+ */
+export function outboxFieldsOf(draft) {
+  const { quote, ...fields } = contentFieldsIn(draft);
+  return quote ? { ...fields, preview: { ...fields.preview, quote } } : fields;
 }
 
 /** Returns a copy without these fields. @template {object} T @param {T} content @returns {T} */
@@ -39,8 +50,8 @@ export function withoutContentFields(content) {
   return copy;
 }
 
-/** Returns the fields of a message after an edit, which replaces all but the preview. @param {ContentFields} message @param {ContentFields} edit */
-export const editedFields = ({ preview }, edit) => contentFieldsIn({ ...edit, preview });
+/** Returns the fields of a message after an edit, which replaces all but the preview and the quote. @param {ContentFields} message @param {ContentFields} edit */
+export const editedFields = ({ preview, quote }, edit) => contentFieldsIn({ ...edit, preview, quote });
 
 /** @param {unknown} text @param {number} max In characters. */
 const fits = (text, max) => typeof text === "string" && text.length <= max;
@@ -57,6 +68,11 @@ function readPreview({ url, title, description, picture }) {
   const hasPicture =
     fits(picture, PREVIEW_PICTURE_MAX * 1.4) && /^data:image\/(jpeg|webp);base64,[\w+/=]+$/.test(picture);
   return { url, title, ...(fits(description, 600) && { description }), ...(hasPicture && { picture }) };
+}
+
+/** A quote has no text, so that its sender cannot invent one. @param {any} quote @returns {Quote | undefined} */
+function readQuote({ conv, mid }) {
+  if (fits(conv, 66) && /^g:[\w.-]+$/.test(conv) && fits(mid, 26) && /^[\dA-Z]{26}$/.test(mid)) return { conv, mid };
 }
 
 /** An empty list stays, because it switches the marks of a text off. @param {unknown} spans @returns {Span[] | undefined} */

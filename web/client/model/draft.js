@@ -12,6 +12,17 @@ export function newCid() {
 }
 
 /**
+ * Turns the reply to a group message into a private one, if it goes to a user. Nodes would see a `reply_to`.
+ *
+ * @param {string} to @param {string | Draft} draft @returns {string | Draft}
+ */
+export function withQuote(to, draft) {
+  if (typeof draft === "string" || to[0] !== "u") return draft;
+  const { conv, mid } = Object(draft.replyTo);
+  return conv?.[0] === "g" ? { ...draft, replyTo: undefined, quote: { conv, mid } } : draft;
+}
+
+/**
  * Returns the parameters of `send`.
  *
  * @param {string} to

@@ -102,8 +102,11 @@ export function latestVersion(row, relations) {
   const version = hasFile ? { ...row, kind: "media" } : row;
   if (!edit) return version;
   const isMarked = edit.kind === ".edit" && edits.some((relation) => changesText(relation, row));
+  // Clients of 0.6.0 and before write edits without a list.
+  const mentions = edits.map((relation) => clientFieldsOf(relation).mentions).findLast(Boolean);
   return {
     ...withoutContentFields(version),
+    ...(mentions && { client: { ...row.client, mentions } }),
     ...editedFields(row, edit),
     body: edit.body ?? row.body,
     ...(isMarked && { edited: true }),

@@ -22,7 +22,10 @@
  * @property {number} [countedBefore] Number `n` before which these messages lie. Default: unknown.
  * @property {boolean} [isEstimate] Whether `unread` can include read or deleted messages.
  * @property {number[]} recent `seq` of all other unread messages, ascending.
- * @property {number[]} [mentions] `seq` of those that mention the user.
+ * @property {number[]} [mentions] `seq` of those that concern the user: see `concern.js`.
+ * @property {number[]} [seen] `seq` of the `mentions` that have been on the screen.
+ * @property {number[]} [skipped] `seq` of read messages that concern the user, and have not been on the screen. Ascending.
+ * @property {[seq: number, answered: string][]} [replies] Unread replies to messages that are not stored.
  * @property {number} received Newest `seq` from the others.
  * @property {number} readUpTo Newest `seq` that the user has read.
  * @property {number} [owedRead] Newest repeated `seq` that an unconfirmed read report of an earlier era has covered.
@@ -80,7 +83,14 @@ export const hasCarriedList = ({ carried, past }) => !!carried && !past?.[carrie
 export const carriedOf = (summary) =>
   (summary.pastUnread && hasCarriedList(summary) && summary.carried?.messages) || [];
 
-/** Whether an unread message mentions the user. A tab of 0.4.0 changes only `recent`. @param {Summary} summary */
+/** Whether an unread message concerns the user. A tab of 0.4.0 changes only `recent`. @param {Summary} summary */
 export const isMentioned = (summary) =>
   summary.mentions?.some((seq) => summary.recent.includes(seq)) ||
   carriedOf(summary).some(({ isMention }) => isMention);
+
+/** Returns the `seq` of the messages that concern the user and have not been on the screen, ascending. @param {Summary} summary */
+export const unseenOf = ({ skipped = [], mentions = [], seen = [], readUpTo }) => [
+  // A tab of 0.6.0 or before keeps `skipped` at the end of an era.
+  ...skipped.filter((seq) => seq <= readUpTo),
+  ...mentions.filter((seq) => seq > readUpTo && !seen.includes(seq)),
+];

@@ -50,7 +50,7 @@ export class Data {
    * - `nicknames`: the user's own names for other users.
    * - `requests`: conversations that are message requests.
    * - `drafts`: unsent text of each conversation.
-   * - `replies`: `mid` of the message that the draft of a conversation answers.
+   * - `replies`: `mid` of the message that the draft of a conversation answers. Under `quote CONV`: group and `mid` of a private reply.
    * - `edits`: begun edit of each conversation.
    * - `calls`: records of calls.
    * - `self`: `session`, `position`, `log`, `holes`, `expiriesUpTo`, `settings`, `blocked`, `allKnown`, `clockAhead`, `streamAfter`, `deletionHints`, the marks of migrations,

@@ -366,6 +366,28 @@ test("a notification comes only for unread messages of conversations that are no
   assert.deepEqual(heard, ["1", "3"]);
 });
 
+test("in a muted group, a reply to the user's message is announced, and no edit or other reply", async () => {
+  const {
+    users: [, bob],
+    chats: [a, b],
+  } = await people("ann", "bob");
+  const talk = await a.createGroup("Club", [bob]);
+  await until(b.conversations, ({ length }) => length);
+  const question = await b.talk(talk.conv).send("question");
+  await b.talk(talk.conv).set({ mutedUntil: Date.now() + 600_000 });
+  const heard = [];
+  b.on("message", ({ body }) => heard.push(body));
+  const own = await talk.send("1");
+  await talk.send({ body: "2", replyTo: own });
+  await talk.edit(own, `@${bob}`, { mentions: [bob] });
+  await talk.react(question, "👍");
+  await talk.send({ body: "3", replyTo: question });
+  await eventually(() => heard.length);
+  assert.deepEqual(heard, ["3"]);
+  assert.deepEqual((await b.talk(talk.conv).find(own.mid)).mentions, [bob]);
+  assert.equal((await b.talk(talk.conv).firstUnseen()).body, "3");
+});
+
 test("words are found in all conversations, newest first", { skip }, async () => {
   const {
     users: [ann, bob, cat],

@@ -2,7 +2,7 @@
 
 import { live } from "../live.js";
 import { isBlocked, isSilent } from "../model/row.js";
-import { isMentioned, unreadOf } from "../model/summary.js";
+import { isMentioned, unreadOf, unseenOf } from "../model/summary.js";
 import { withdrawalKey } from "../model/withdrawal.js";
 import { callLineOf, shownCalls } from "./call-lines.js";
 import { Projector } from "./projector.js";
@@ -43,11 +43,13 @@ export class List {
     const name = conv.slice(2);
     const person = people.get(conv[0] === "g" ? conv : name);
     const nickname = conv[0] === "u" && nicknames.get(name)?.name;
+    const unseen = unseenOf(summary).length;
     return {
       conv,
       title: nickname || (summary.title ?? person?.name ?? name),
       unread: unreadOf(summary) + calls.filter(({ isUnread }) => isUnread).length,
       ...(isMentioned(summary) && { mentioned: true }),
+      ...(unseen && { unseen }),
       typing: this.#host.talk(conv).typing.peek(),
       draft: drafts.get(conv) ?? "",
       mutedUntil,

@@ -10,6 +10,7 @@ import { isSilent, timeOf } from "../model/row.js";
  * @property {string} mid
  * @property {(message: Message | undefined) => void} show
  * @property {Message} [last] Shown while neither this device nor a node can give the message.
+ * @property {boolean} [isLocal] Whether nodes must not be asked for the message.
  * @property {Promise<unknown>} [reading] Newest read. Earlier ones are ignored.
  * @property {ReturnType<typeof setTimeout>} [expiryTimer]
  */
@@ -21,12 +22,12 @@ export class FollowedMessages {
   /** @type {Set<Follower>} */
   #followers = new Set();
 
-  /** @param {{ conv: Conv, find(mid: string): Promise<Message | undefined> }} talk */
+  /** @param {{ conv: Conv } & Record<"find" | "findStored", (mid: string) => Promise<Message | undefined>>} talk */
   constructor(talk) {
     this.#talk = talk;
   }
 
-  /** Returns the function that ends the calls of `show`. @param {Pick<Follower, "mid" | "show" | "last">} given */
+  /** Returns the function that ends the calls of `show`. @param {Pick<Follower, "mid" | "show" | "last" | "isLocal">} given */
   add(given) {
     /** @type {Follower} */
     const follower = { ...given };
@@ -54,7 +55,8 @@ export class FollowedMessages {
 
   /** @param {Follower} follower */
   async #read(follower) {
-    const reading = this.#talk.find(follower.mid).catch(() => follower.last);
+    const { mid, isLocal } = follower;
+    const reading = (isLocal ? this.#talk.findStored(mid) : this.#talk.find(mid)).catch(() => follower.last);
     follower.reading = reading;
     const found = await reading;
     if (follower.reading !== reading || !this.#followers.has(follower)) return;
