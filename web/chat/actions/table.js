@@ -2,10 +2,12 @@
 
 import { t } from "../i18n/translation.js";
 import { confirmDeleteMessages, confirmEraseMessages } from "../messages/deletion.js";
+import { setDraftReply } from "../messages/draft-reply.js";
 import { questionOf } from "../messages/file-questions.js";
 import { isForwardable, kindOf } from "../messages/kinds/table.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { canSend } from "../messages/permissions.js";
+import { publicName, publicText } from "../messages/public-text.js";
 import { emit } from "../ui/element.js";
 import { isWithinEraseTime } from "../ui/erase-time.js";
 import { closeLayers } from "../ui/layers.js";
@@ -61,6 +63,24 @@ const ACTIONS = {
     label: () => t("Reply"),
     accepts: (message, { talk, view }) => !!view && isSent(message) && canSend(talk, "text"),
     run: ([message], { view }) => view && emit(view, "reply-to", message),
+  },
+  replyPrivately: {
+    icon: "person",
+    label: () => t("Reply privately"),
+    // The author of an imported message can be a name without an account.
+    accepts: (message, { talk, view, me, request }) =>
+      !!view &&
+      !request &&
+      "group" in talk &&
+      isSent(message) &&
+      !message.blocked &&
+      message.from !== me &&
+      message.from[0] !== "~",
+    run([message], { chat }) {
+      const talk = chat.talk(`u:${message.from}`);
+      setDraftReply(talk, message);
+      emit(document.body, "open-talk", { conv: talk.conv, focusesInput: true });
+    },
   },
   showInChat: {
     icon: "message",
@@ -217,12 +237,12 @@ function isErasable(message, { talk, me }) {
 /** Texts of several authors begin with their names. @param {readonly Message[]} messages @param {Place} place */
 function textOf(messages, { chat, nameOf }) {
   // The user may paste the text into a message, and a nickname is private.
-  const authorOf = (/** @type {string} */ user) =>
-    nicknameOf(chat, user) ? chat.person(user).value.name || user : nameOf(user);
+  const authorOf = (/** @type {Message} */ message) =>
+    nicknameOf(chat, message.from) ? publicName(chat, message, message.from) : nameOf(message.from);
   const hasOneAuthor = messages.every(({ from }) => from === messages[0].from);
-  const lineOf = (/** @type {Message} */ message) =>
-    hasOneAuthor
-      ? writtenText(message)
-      : t("{name}: {text}", { name: authorOf(message.from), text: writtenText(message) });
+  const lineOf = (/** @type {Message} */ message) => {
+    const { text } = publicText(chat, message);
+    return hasOneAuthor ? text : t("{name}: {text}", { name: authorOf(message), text });
+  };
   return messages.map(lineOf).join("\n");
 }

@@ -12,9 +12,10 @@ import { asWritten } from "../messages/imported-messages.js";
 import { membersOf, mentionSource, mentionsIn } from "../messages/mention-list.js";
 import { withNames, withUserNames } from "../messages/mention-names.js";
 import { followMessage } from "../messages/present-message.js";
-import { fillQuote } from "../messages/quote.js";
+import { fillQuote, withGroup } from "../messages/quote.js";
+import { draftReplyId, findDraftReply, setDraftReply } from "../messages/draft-reply.js";
 import { duration } from "../messages/duration.js";
-import { bodyWith, mediaOf, writtenText } from "../messages/message-text.js";
+import { bodyWith, mediaOf, partsOf, writtenText } from "../messages/message-text.js";
 import { TextField } from "../messages/text-field.js";
 import { PreviewBar } from "../previews/preview-bar.js";
 import { fitTextArea } from "../ui/text-area.js";
@@ -196,12 +197,11 @@ export class ComposeBox extends LiveElement {
   /** Shows the quote of a draft again. */
   async #restoreReply() {
     const { talk } = this.context;
-    const mid = talk.draftReplyTo;
-    // Without a connection, only a stored message can be quoted.
-    const message = mid && (await talk.find(mid).catch(() => undefined));
-    if (this.#about || mid !== talk.draftReplyTo) return;
+    const mid = draftReplyId(talk);
+    const message = await findDraftReply(talk);
+    if (this.#about || mid !== draftReplyId(talk)) return;
     if (message && !message.erased) this.#showBanner(asWritten(message), false);
-    else talk.draftReplyTo = undefined;
+    else setDraftReply(talk);
   }
 
   /** Shows a begun edit again. */
@@ -258,7 +258,7 @@ export class ComposeBox extends LiveElement {
   /** @param {Message} message */
   reply(message) {
     this.#end();
-    this.context.talk.draftReplyTo = message.mid;
+    setDraftReply(this.context.talk, message);
     this.#showBanner(message, false);
     this.focus();
   }
@@ -449,10 +449,16 @@ export class ComposeBox extends LiveElement {
       : message.from === me
         ? [t("Reply to yourself")]
         : tNodes("Reply to {name}", { name: bdi(nameOf(message.from)) });
+    const isPrivate = message.conv !== this.context.talk.conv;
     this.#banner.className = `banner tint-${tintOf(message.from)}`;
     this.#banner.replaceChildren(
       icon(edit ? "edit" : "reply"),
-      fillQuote(el("span", { class: "quote" }), title, message, this.context),
+      fillQuote(
+        el("span", { class: "quote" }),
+        isPrivate ? withGroup(title, message, this.context) : title,
+        message,
+        this.context,
+      ),
       el(
         "button",
         {
@@ -472,7 +478,9 @@ export class ComposeBox extends LiveElement {
   }
 
   #end() {
-    this.context.talk.draftReplyTo = undefined;
+    // A private reply that was begun during an edit waits for its end.
+    if (this.#about?.edit) void this.#restoreReply();
+    else setDraftReply(this.context.talk);
     if (!this.#about) return;
     const { edit } = this.#about;
     this.#about = undefined;
@@ -497,7 +505,10 @@ export class ComposeBox extends LiveElement {
       const edit = { mid: message.mid ?? "", body: bodyWith(message, body) };
       this.#end();
       if (body === writtenText(message)) return;
-      talk.edit(message, edit.body).catch((error) => {
+      // A mentioned user can have left the group.
+      const kept = partsOf(body, message.mentions).flatMap(({ user }) => user ?? []);
+      const mentions = [...new Set([...kept, ...mentionsIn(talk, body)])];
+      talk.edit(message, edit.body, { mentions }).catch((error) => {
         talk.draftEdit ??= edit;
         toastError(error);
       });

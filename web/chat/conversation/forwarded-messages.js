@@ -3,7 +3,9 @@
 import { fileOf, newCid } from "../../client/internal.js";
 import { kindOf } from "../messages/kinds/table.js";
 import { inOrder, placeOf } from "../messages/message-blocks.js";
+import { bodyWith, writtenText } from "../messages/message-text.js";
 import { previewOf } from "../messages/preview-card.js";
+import { publicText } from "../messages/public-text.js";
 
 /** @import { Chat, Conv, Message } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/internal.js" */
@@ -19,10 +21,14 @@ export function forwardMessages(given, messages, convs) {
     // With the old id, the copies would join the original album.
     const album = pictures.length > 1 && newCid();
     for (const [place, message] of pictures.entries()) {
-      const body = kindOf(message).forward(message);
+      // A copy has names in place of mentions, so it notifies nobody.
+      const { text, spans } = publicText(chat, message);
+      const original = kindOf(message).forward(message);
+      const body =
+        original && text !== writtenText(message) ? bodyWith({ ...message, body: original }, text) : original;
       const client = { forwarded: true, ...(album && { album, place }) };
       // Buttons belong to the bot that has sent them.
-      const draft = { kind: message.kind, body, client, preview: previewOf(message), spans: message.spans };
+      const draft = { kind: message.kind, body, client, preview: previewOf(message), spans };
       // A file waits until the cluster has agreed to keep it longer.
       for (const conv of convs) void chat.talk(conv).post(draft, fileOf(message) ? { progress: 0 } : {});
     }

@@ -17,6 +17,7 @@ import { countsAsUnread, findBack, isBlock, isReceived, isShown, rowsOf } from "
 import { foldRuns } from "../messages/member-runs.js";
 import { MessageRow } from "../messages/message-row.js";
 import { isUnreadable } from "../messages/message-text.js";
+import { MentionButton } from "./mention-button.js";
 import { indexOf, RowWindow } from "./row-window.js";
 import { ScrollPlace } from "./scroll-place.js";
 import { picturesOf, subjectAt } from "./subject.js";
@@ -33,6 +34,8 @@ const NEAR = 1_200;
 const KEPT = 2 * NEAR;
 /** Longest wait for the first unread message. */
 const PATIENCE_MS = 400;
+/** Time without a movement after which a jump has ended. Safari has no event for that. */
+const REST_MS = 150;
 /** Distance from the end within which the view is at the newest message, in pixels. */
 const END = 40;
 
@@ -60,6 +63,8 @@ export class MessageList extends LiveElement {
   #floatingDay = new FloatingDay();
   #count = el("span", { class: "badge" });
   #down = el("button", { type: "button", class: "jump-down", hidden: true }, icon("down"), this.#count);
+  /** @type {MentionButton | undefined} */
+  #mentions;
 
   /** Whether the view stays at the newest message. */
   #following = true;
@@ -80,6 +85,9 @@ export class MessageList extends LiveElement {
   #height = 0;
   /** Position at which the present rows were measured. The list's own movements need no second measurement at their event. @type {number | undefined} */
   #measuredTop;
+  /** Whether the view moves to a target by itself. The user does not read the messages that pass. */
+  #isJumping = false;
+  #jumpTimer = 0;
   #opened = false;
   /** Whether the list has waited long enough for the first unread message. */
   #late = false;
@@ -107,7 +115,11 @@ export class MessageList extends LiveElement {
     const { talk } = this.#context;
     this.#log.append(this.#list);
     this.#scroll.append(this.#head, this.#log);
-    this.replaceChildren(this.#scroll, this.#floatingDay.element, this.#down, this.#placeholder);
+    this.#mentions = new MentionButton(this.chat, talk, {
+      reveal: (mid) => this.reveal(mid),
+      look: () => this.#look(),
+    });
+    this.replaceChildren(this.#scroll, this.#floatingDay.element, this.#down, this.#mentions, this.#placeholder);
     this.#down.addEventListener("click", () => this.#goDown());
     const onScroll = () => this.#scroll.scrollTop === this.#measuredTop || this.#scrolled();
     this.#scroll.addEventListener("scroll", onScroll, { passive: true });
@@ -199,6 +211,7 @@ export class MessageList extends LiveElement {
     const near = this.#rows.has(key);
     this.#touched = true;
     this.#following = false;
+    this.#jump();
     if (!near) {
       this.#window.around(index);
       this.#render();
@@ -221,12 +234,23 @@ export class MessageList extends LiveElement {
       this.#goTo(index);
       return;
     }
+    this.#jump();
     if (!this.#window.atEnd) this.#window.newest();
     this.#render();
     const { scrollHeight, clientHeight } = this.#scroll;
     // Over a long distance only the last part is a movement.
     this.#scroll.scrollTop = Math.max(this.#scroll.scrollTop, scrollHeight - 3 * clientHeight);
     this.#scroll.scrollTo({ top: scrollHeight, behavior: movement() });
+  }
+
+  /** Begins a jump, or prolongs it. */
+  #jump() {
+    this.#isJumping = true;
+    clearTimeout(this.#jumpTimer);
+    this.#jumpTimer = window.setTimeout(() => {
+      this.#isJumping = false;
+      if (this.isConnected) this.#look();
+    }, REST_MS);
   }
 
   #requestDraw() {
@@ -395,6 +419,7 @@ export class MessageList extends LiveElement {
       if (this.#height) return;
       this.#height = clientHeight;
     }
+    if (this.#isJumping && scrollTop !== this.#measuredTop) this.#jump();
     this.#measuredTop = scrollTop;
     const below = scrollHeight - clientHeight - scrollTop;
     this.#following = this.#window.atEnd && below < END;
@@ -506,6 +531,8 @@ export class MessageList extends LiveElement {
   /** Reports visible messages as read, if the user is looking. A frame that is due does so after it has drawn. */
   #look() {
     if (!isAttended() || !this.#opened || isDrawDue(this.#draw)) return;
+    if (!this.#isSeeking && !this.#isJumping)
+      this.#mentions?.see(() => this.#place.inView.flatMap((row) => (row instanceof MessageRow ? row.album : [])));
     const row = this.#place.last;
     const { list } = this.#window;
     const key = row instanceof MessageRow && !this.#isSeen(row.message.key) ? row.message.key : undefined;

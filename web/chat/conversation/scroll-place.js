@@ -2,6 +2,9 @@
 
 import { isIos } from "../ui/platform.js";
 
+/** Height of a part of a row that is too small to read, in pixels. */
+const EDGE = 24;
+
 /** The part of a row that the user reads. Lines above it can come and go. @param {Element} row */
 function topOf(row) {
   return (row.querySelector(":scope > .line, :scope > .change-line") ?? row).getBoundingClientRect().top;
@@ -30,6 +33,14 @@ export class ScrollPlace {
     // The shadow or the tail of a bubble can be hidden.
     const bottom = this.area.getBoundingClientRect().bottom + 12;
     return this.#rows.findLast(([row]) => row.isConnected && row.getBoundingClientRect().bottom <= bottom)?.[0];
+  }
+
+  /** The rows of which the user can read more than an edge. */
+  get inView() {
+    const { top, bottom } = this.area.getBoundingClientRect();
+    const isInView = (/** @type {Element} */ row) =>
+      row.isConnected && topOf(row) < bottom - EDGE && row.getBoundingClientRect().bottom > top + EDGE;
+    return this.#rows.map(([row]) => row).filter(isInView);
   }
 
   /** Returns the first row that ends below a line. @param {number} offset Distance of the line from the top of the area. */

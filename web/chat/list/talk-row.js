@@ -193,11 +193,11 @@ export class TalkRow extends LiveElement {
 customElements.define("talk-row", TalkRow);
 
 /** Returns the icons and the badge at the end of a row. @param {Conversation} conversation @param {boolean} muted */
-function marksOf({ pinned, unread, mentioned, markedUnread }, muted) {
+function marksOf({ pinned, unread, mentioned, unseen, markedUnread }, muted) {
   const marks = el("span");
   if (muted) marks.append(labelled("bell-off", t("Muted")));
   if (pinned) marks.append(labelled("pin", t("Pinned")));
-  if (unread && mentioned) marks.append(labelled("mention", t("Mentions you")));
+  if (mentioned || unseen) marks.append(labelled("mention", t("Mentions you or replies to you")));
   if (unread) {
     marks.append(
       el(

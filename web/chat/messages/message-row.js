@@ -14,7 +14,7 @@ import { authorPrefix, previewNodes, writtenNodes } from "./message-nodes.js";
 import { formOf, isFewEmoji, isSticker, isUnreadable, mediaOf } from "./message-text.js";
 import { kindOf, preview } from "./kinds/table.js";
 import { viewOf } from "./kinds/views.js";
-import { MessageQuote } from "./quote.js";
+import { GroupQuote, MessageQuote } from "./quote.js";
 import { reactionsNode } from "./reactions.js";
 import { reasonOf, toastError } from "../ui/toast.js";
 
@@ -163,6 +163,7 @@ export class MessageRow extends HTMLElement {
       message.kind === "text" &&
       !message.erased &&
       !message.replyTo &&
+      !message.quote &&
       !message.buttons &&
       !message.sharedBy &&
       !isForwarded(message) &&
@@ -236,6 +237,7 @@ export class MessageRow extends HTMLElement {
       bubble.append(el("div", { class: "forwarded" }, icon("share"), t("Forwarded")));
     }
     if (message.replyTo && !message.erased) bubble.append(this.#quote(message.replyTo, quoted, context));
+    else if (message.quote && !context.group) bubble.append(new GroupQuote(message.quote, context));
     bubble.append(media ? this.#file(all, context, timed) : this.#content(message, context, timed));
     const buttons = buttonsNode(message, context);
     if (buttons) bubble.append(buttons);

@@ -16,7 +16,10 @@ export function followMessage(talk, message, show) {
   if (!message.mid) return followUnsent(talk, message, show);
   const showPresent = (/** @type {Message | undefined} */ found) =>
     show(found && !found.erased ? asWritten(found) : undefined);
-  return /** @type {InnerTalk} */ (talk).follow(message.mid, showPresent, message);
+  const inner = /** @type {InnerTalk} */ (talk);
+  // The nodes must not learn which group message a private reply answers.
+  if (message.conv !== talk.conv) return inner.chat.talk(message.conv).followStored(message.mid, showPresent);
+  return inner.follow(message.mid, showPresent, message);
 }
 
 /** A message has no id before a node has accepted it, and only the open chat has it. @type {typeof followMessage} */

@@ -3,11 +3,12 @@
 import { t } from "../i18n/translation.js";
 import { tintOf } from "../ui/avatar.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
+import { fullTitle } from "../ui/names.js";
 import { previewNodes } from "./message-nodes.js";
 import { authorOf } from "./message-text.js";
 import { thumbnailOf } from "./thumbnail.js";
 
-/** @import { Message } from "../../client/rookery.js" */
+/** @import { Message, Quote } from "../../client/rookery.js" */
 /** @import { Talk } from "../../client/internal.js" */
 /** @import { Context } from "./message-row.js" */
 
@@ -55,3 +56,45 @@ export class MessageQuote extends LiveElement {
   }
 }
 customElements.define("message-quote", MessageQuote);
+
+/** Adds the name of its group to the title of a quote. @param {(Node | string)[]} title @param {Message} message @param {Context} context */
+export const withGroup = (title, { conv }, { chat }) => [...title, " · ", bdi(fullTitle(chat, conv))];
+
+/** Quote of a private reply. Its content comes from this device's copy of the group, never from the sender or a node. */
+export class GroupQuote extends LiveElement {
+  #quote;
+  #context;
+
+  /** @param {Quote} quote @param {Context} context */
+  constructor(quote, context) {
+    super();
+    this.#quote = quote;
+    this.#context = context;
+    // Keeps the height of the row until the store has answered.
+    this.append(el("span", { class: "quote" }, el("b", { text: "\u00a0" }), el("span", { text: "\u00a0" })));
+  }
+
+  connectedCallback() {
+    const { conv, mid } = this.#quote;
+    const group = /** @type {Talk} */ (this.#context.chat.talk(conv));
+    this.onDisconnect(group.followStored(mid, (original) => this.#show(original)));
+  }
+
+  /** @param {Message | undefined} original */
+  #show(original) {
+    const context = this.#context;
+    if (!original) {
+      const title = [t("Reply to a group message")];
+      return this.replaceChildren(fillQuote(el("span", { class: "quote" }), title, undefined, context));
+    }
+    const author = authorOf(original);
+    const button =
+      this.querySelector("button") ??
+      el("button", { type: "button", "data-for": "quote", onclick: () => emit(this, "open-talk", { ...this.#quote }) });
+    button.className = `quote tint-${tintOf(author)}`;
+    const name = author === context.me ? t("You") : bdi(context.nameOf(author));
+    fillQuote(button, withGroup([name], original, context), original, context);
+    if (!button.parentNode) this.replaceChildren(button);
+  }
+}
+customElements.define("group-quote", GroupQuote);

@@ -82,7 +82,7 @@ export function openTalkMenu(chat, conv, at, before = []) {
 }
 
 /** @param {Talk} talk @param {Conversation} conversation @returns {Entry} */
-function unreadEntry(talk, { conv, unread, markedUnread }) {
+function unreadEntry(talk, { conv, unread, unseen, markedUnread }) {
   const markRead = () => {
     talk.read();
     if (markedUnread) talk.set({ markedUnread: false }).catch(toastError);
@@ -91,7 +91,7 @@ function unreadEntry(talk, { conv, unread, markedUnread }) {
     if (Object(document.querySelector("talk-view")).conv === conv) emit(document.body, "close-talk");
     talk.set({ markedUnread: true }).catch(toastError);
   };
-  return unread || markedUnread
+  return unread || unseen || markedUnread
     ? { label: t("Mark as read"), icon: "ticks", run: markRead }
     : { label: t("Mark as unread"), icon: "message", run: markUnread };
 }

@@ -7,6 +7,7 @@ globalThis.HTMLElement ??= class {};
 globalThis.addEventListener ??= () => {};
 globalThis.navigator ??= { language: "en", languages: ["en"] };
 const { canReact, offersOf } = await import("../actions/table.js");
+const { forwardMessages } = await import("../conversation/forwarded-messages.js");
 const { thumbnailOf } = await import("../messages/thumbnail.js");
 
 const FILE = { id: "a".repeat(32), key: "A".repeat(43), size: 9, type: "image/webp", thumb: "AAAA" };
@@ -28,6 +29,35 @@ test("actions that send something follow the user's role", () => {
     [{ post: "admins" }, { myRole: "gone" }].map((where) => canReact(text(), place(where))),
     [true, false],
   );
+});
+
+test("a private reply is offered for the group messages of other users, also for announcements", () => {
+  const isOffered = (more, where) => offered([text({ from: "bob", ...more })], where).includes("replyPrivately");
+  assert.ok(isOffered() && isOffered({}, { post: "admins" }));
+  for (const more of [{ from: "ann" }, { from: "~Gran" }, { erased: true }, { blocked: true }])
+    assert.ok(!isOffered(more));
+  assert.ok(!isOffered({}, { talk: { pins: { value: [] } } }));
+});
+
+test("a forwarded text or caption has public names, its styles, and nothing that notifies or quotes", () => {
+  const posted = [];
+  const group = { value: { members: [{ user: "bob", name: "Bob Stone", nickname: "Dad" }] } };
+  const chat = { talk: () => ({ group, post: (draft) => posted.push(draft) }), person: () => ({ value: {} }) };
+  const more = { mentions: ["bob", "cem"], quote: { conv: "g:lake", mid: "1" } };
+  const spans = [
+    [0, 4, "bold"],
+    [5, 3, "code"],
+  ];
+  const caption = photo({ ...more, body: JSON.stringify({ ...FILE, text: "by @bob." }) });
+  forwardMessages(chat, [text({ ...more, body: "@bob has @cem", spans }), caption], ["u:eve"]);
+  assert.equal(posted[0].body, "@Bob Stone has @cem");
+  assert.deepEqual(posted[0].spans, [
+    [0, 10, "bold"],
+    [11, 3, "code"],
+  ]);
+  assert.deepEqual(JSON.parse(posted[1].body), { ...FILE, text: "by @Bob Stone." });
+  for (const { client, mentions, quote } of posted)
+    assert.deepEqual([client, mentions, quote], [{ forwarded: true }, undefined, undefined]);
 });
 
 test("a selection is deleted for everyone only if each of its messages can be", () => {

@@ -1,8 +1,8 @@
 // Kind `media`: a photo, video, sticker, voice message or other file. Export and import carry the file itself.
 
 import { t } from "../../i18n/translation.js";
-import { FORMS, formOf, isSticker, lengthOf, mediaOf, withoutMarks } from "../message-text.js";
-import { PREVIEW_MAX, exportedText } from "./text.js";
+import { FORMS, formOf, isSticker, lengthOf, mediaOf } from "../message-text.js";
+import { PREVIEW_MAX, exportedText, previewLine } from "./text.js";
 
 /** @import { MediaFile, Message } from "../../../client/rookery.js" */
 /** @import { Kind } from "./table.js" */
@@ -13,15 +13,14 @@ const fileIn = (message) => /** @type {MediaFile} */ (mediaOf(message));
 /** @type {Kind} */
 export const media = {
   accepts: (message) => !!mediaOf(message),
-  preview(message) {
+  preview(message, nameOf) {
     if (isSticker(message)) return t("Sticker");
     const file = fileIn(message);
     const form = formOf(file);
     const name = form === "file" || form === "audio" ? file.name : undefined;
     const label =
       form === "voice" && file.ms ? t("Voice message, {length}", { length: lengthOf(file.ms) }) : FORMS[form][2]();
-    const text = file.text === undefined || message.spans ? file.text : withoutMarks(file.text, message.mentions);
-    return (text?.replace(/\s+/g, " ") ?? name ?? label).slice(0, PREVIEW_MAX);
+    return file.text === undefined ? (name ?? label).slice(0, PREVIEW_MAX) : previewLine(message, file.text, nameOf);
   },
   sign(message) {
     const [icon, emoji] = FORMS[formOf(fileIn(message))];

@@ -5,6 +5,7 @@ import { partsOf, withoutMarks } from "../message-text.js";
 import { missingFileOf, missingFileText } from "../missing-files.js";
 import { location } from "./location.js";
 
+/** @import { Message } from "../../../client/rookery.js" */
 /** @import { Kind } from "./table.js" */
 
 /** Longest preview, in characters. */
@@ -13,6 +14,14 @@ export const PREVIEW_MAX = 200;
 /** Returns the text of an exported message. @param {Record<string, any>} fields */
 export const exportedText = (fields) => (typeof fields.text === "string" ? fields.text : "");
 
+/** Returns a text or caption as one line, without marks. @param {Message} message @param {string} body @param {(user: string) => string} nameOf */
+export function previewLine({ spans, mentions }, body, nameOf) {
+  const plain = spans ? body : withoutMarks(body, mentions);
+  const parts = mentions.length ? partsOf(plain, mentions) : [{ text: plain }];
+  const line = parts.map((part) => (part.user ? `@${nameOf(part.user)}` : part.text)).join("");
+  return line.replace(/\s+/g, " ").slice(0, PREVIEW_MAX);
+}
+
 /** @type {Kind} */
 export const text = {
   accepts: () => true,
@@ -20,10 +29,7 @@ export const text = {
     if (!message.spans && locationOf(message)) return location.preview(message, nameOf);
     const missing = missingFileOf(message);
     if (missing) return (missing.caption?.replace(/\s+/g, " ") ?? missingFileText(missing)).slice(0, PREVIEW_MAX);
-    const plain = message.spans ? message.body : withoutMarks(message.body, message.mentions);
-    const parts = message.mentions.length ? partsOf(plain, message.mentions) : [{ text: plain }];
-    const line = parts.map((part) => (part.user ? `@${nameOf(part.user)}` : part.text)).join("");
-    return line.replace(/\s+/g, " ").slice(0, PREVIEW_MAX);
+    return previewLine(message, message.body, nameOf);
   },
   sign: () => ({}),
   searchText: ({ body }) => body,
