@@ -18,6 +18,7 @@ export { prepareFile, thumbOf } from "./media/prepare.js";
 export { startRetryTimer } from "./media/retry-timer.js";
 export { decodeScaled } from "./media/scaled-jpeg.js";
 export { keepFile } from "./media/send.js";
+export { exceededLimit } from "./media/size-limit.js";
 export { renamed, visualTypeOf } from "./media/visual-type.js";
 export { startWorker } from "./media/workers.js";
 export { isDeletion, messageIn } from "./messages/notices.js";

@@ -1,5 +1,6 @@
 // Browser tests of stories: who gets them, who has seen them, answers, and their end.
 
+import assert from "node:assert/strict";
 import { until } from "../client/tests/cluster.js";
 import {
   approval,
@@ -207,4 +208,17 @@ browserTest("a second device gets the running stories and the lines of groups", 
   await hasAll();
   await storyOf(phone, "Your story").click();
   await phone.getByRole("dialog").getByText("At home").waitFor();
+
+  // Without read receipts, only the user's own devices learn that a story is seen.
+  await phone.keyboard.press("Escape");
+  await phone.locator("talk-list").evaluate(async ({ chat }) => void (await chat.settings({ readReceipts: false })));
+  const receipts = [];
+  ann.on("other", ({ d }) => d?.kind === ".seen" && receipts.push(d.body));
+  const { mid } = await toBob.send({ kind: ".story", body: "On the hill", ttl: 86_400 });
+  await storyOf(bob, "Ann, new story").waitFor();
+  await storyOf(phone, "Ann, new story").click();
+  await storyOf(bob, "Ann, seen story").waitFor();
+  await send(phone, ann.user, "Marker");
+  await until(toBob.messages, (all) => all.at(-1)?.body === "Marker");
+  assert.ok(!receipts.includes(mid));
 });

@@ -166,7 +166,11 @@ const ACTIONS = {
   retry: {
     icon: "refresh",
     label: () => t("Try again"),
-    accepts: (message) => !message.mid && message.state === "refused" && !questionOf(message.refusal),
+    accepts: (message) =>
+      !message.mid &&
+      message.state === "refused" &&
+      !questionOf(message.refusal) &&
+      message.refusal?.reasonCode !== "file_too_large",
     run: ([message], { talk }) => void talk.again(message),
   },
   report: {

@@ -22,6 +22,7 @@ import { fitTextArea } from "../ui/text-area.js";
 import { toastError } from "../ui/toast.js";
 import { BotBar } from "./bot-bar.js";
 import { CommandSource } from "./bot-commands.js";
+import { catchStrayInput } from "./stray-input.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -113,6 +114,7 @@ export class ComposeBox extends LiveElement {
     });
     input.addEventListener("paste", (event) => this.#pasteFiles(event));
     input.addEventListener("keydown", (event) => this.#key(event));
+    catchStrayInput(this);
     const closed = el("p", { class: "closed", hidden: true });
     this.replaceChildren(completions.element, this.#banner, form, closed);
     form.before(this.#previews.element, this.#botBar.element);
@@ -286,6 +288,8 @@ export class ComposeBox extends LiveElement {
     if (!files.length || !this.isOpen) return;
     const { openSendFiles } = await import("../media/send-dialog.js");
     const about = this.#about?.edit ? undefined : this.#about;
+    // During an edit, the draft is no caption.
+    const draft = this.#about?.edit ? this.#before : "";
     openSendFiles(this, {
       context: this.context,
       files,
@@ -293,8 +297,17 @@ export class ComposeBox extends LiveElement {
       text: about || !this.#about ? this.#field.value : "",
       replyTo: about?.message,
       done: () => this.#clear(),
+      keep: (captions) => this.#setDraft([draft, captions].filter(Boolean).join("\n")),
       announce,
     });
+  }
+
+  /** @param {string} text */
+  #setDraft(text) {
+    if (this.#about?.edit) this.#before = text;
+    else this.#field.value = text;
+    this.context.talk.write(text);
+    this.#resize();
   }
 
   /** Adds the content that another app has shared. The user still sends it. @param {{ text: string, files: File[] }} shared */

@@ -18,6 +18,7 @@ import { foldRuns } from "../messages/member-runs.js";
 import { MessageRow } from "../messages/message-row.js";
 import { isUnreadable } from "../messages/message-text.js";
 import { MentionButton } from "./mention-button.js";
+import { MessageKeys } from "./message-keys.js";
 import { indexOf, RowWindow } from "./row-window.js";
 import { ScrollPlace } from "./scroll-place.js";
 import { picturesOf, subjectAt } from "./subject.js";
@@ -126,7 +127,11 @@ export class MessageList extends LiveElement {
     for (const event of ["wheel", "touchstart", "keydown"]) {
       this.#scroll.addEventListener(event, () => (this.#touched = true), { passive: true });
     }
-    this.addEventListener("keydown", (event) => this.#key(event));
+    const keys = new MessageKeys(this.#scroll, this.#list, (row) => {
+      const subject = subjectAt(row);
+      if (subject) void this.#menu(subject, row.querySelector(".bubble") ?? row);
+    });
+    this.listen(document, "keydown", (event) => keys.handle(event));
     this.addEventListener("open-message", (event) => {
       const { mid, from } = /** @type {CustomEvent} */ (event).detail;
       event.stopPropagation();
@@ -561,35 +566,6 @@ export class MessageList extends LiveElement {
   async #menu(subject, at) {
     const { openMessageMenu } = await import("./message-menu.js");
     openMessageMenu(subject, this.#context, at);
-  }
-
-  /** @param {KeyboardEvent} event */
-  #key(event) {
-    const rows = /** @type {MessageRow[]} */ ([...this.#list.querySelectorAll(":scope > :not(.inside)")]);
-    const focused = rows.indexOf(/** @type {MessageRow} */ (document.activeElement));
-    const inRow = focused >= 0;
-    const target =
-      event.key === "ArrowUp"
-        ? inRow
-          ? focused - 1
-          : rows.length - 1
-        : event.key === "ArrowDown" && inRow
-          ? focused + 1
-          : event.key === "End"
-            ? rows.length - 1
-            : undefined;
-    if (document.activeElement !== this.#scroll && !inRow) return;
-    if (event.altKey || event.ctrlKey || event.metaKey) return;
-    if (target !== undefined && rows[target]) {
-      event.preventDefault();
-      rows[target].enter();
-      rows[target].scrollIntoView({ block: "nearest" });
-    } else if (inRow && (event.key === "Enter" || event.key === " ")) {
-      const row = /** @type {MessageRow} */ (rows[focused]);
-      event.preventDefault();
-      const subject = subjectAt(row);
-      if (subject) void this.#menu(subject, row.querySelector(".bubble") ?? row);
-    }
   }
 }
 customElements.define("message-list", MessageList);

@@ -64,8 +64,9 @@ const CAUSES = {
 
 /** Returns the text for a refusal. Undefined in English, where its own reason is more exact. @param {unknown} refusal */
 export function refusalText(refusal) {
-  if (language === ENGLISH) return undefined;
   const { code, limit, reasonCode } = Object(refusal);
+  // The reason for a file that is too large is written for programmers.
+  if (language === ENGLISH && reasonCode !== "file_too_large") return undefined;
   const texts = new Map(Object.entries({ ...TEXTS, ...CAUSES }));
   return texts.get(limit) ?? texts.get(reasonCode) ?? texts.get(code);
 }

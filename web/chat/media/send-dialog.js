@@ -1,21 +1,22 @@
 // Dialog before files are sent: a large preview, captions, the quality of pictures, and the removal of single files.
 
-import { visualTypeOf } from "../../client/internal.js";
+import { exceededLimit, visualTypeOf } from "../../client/internal.js";
 import { filesOf, chooseFiles } from "./file-input.js";
 import { filePage, fileTile } from "./file-tile.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
-import { el, emit } from "../ui/element.js";
+import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { extensionOf, onUnplayable, sizeOf } from "./media-files.js";
-import { membersOf, mentionsIn } from "../messages/mention-list.js";
+import { membersOf, mentionSource, mentionsIn } from "../messages/mention-list.js";
 import { withUserNames } from "../messages/mention-names.js";
+import { TextField } from "../messages/text-field.js";
 import { pdfThumbOf } from "./pdf-thumb.js";
 import { previewOf, sizeOfPhoto } from "./photo-preview.js";
 import { questionOf } from "../messages/file-questions.js";
 import { untilQueued } from "./queued-file.js";
 import { toast, toastError } from "../ui/toast.js";
-import { t } from "../i18n/translation.js";
+import { t, tNodes } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../../client/internal.js").Talk} Talk */
@@ -31,6 +32,7 @@ import { t } from "../i18n/translation.js";
  * @property {AbortController} released Ends the work on the previews of `file`.
  * @property {HTMLElement} tile Small preview.
  * @property {string} [thumb] First page of a PDF file.
+ * @property {number} [limit] Size limit that the file exceeds, in bytes.
  */
 
 /** Files that can be sent at once. */
@@ -44,14 +46,17 @@ const STAGE_SIDE = 1_400;
 /**
  * @param {Element} from The input of the conversation.
  * @param {{ context: Context, files: readonly File[], original?: boolean, text?: string, replyTo?: Message, done: () => void,
- *   announce: (text: string) => void }} options `original` sends pictures unchanged. `text` is the first caption.
- *   `done` is called when the files are sent. `announce` tells screen readers a text.
+ *   keep: (captions: string) => void, announce: (text: string) => void }} options `original` sends pictures unchanged.
+ *   `text` is the first caption. `done` is called when the files are sent. `keep` stores the unsent captions as the draft.
+ *   `announce` tells screen readers a text.
  */
-export function openSendFiles(from, { context, files, original = false, text = "", replyTo, done, announce }) {
+export function openSendFiles(from, { context, files, original = false, text = "", replyTo, done, keep, announce }) {
   /** @type {Item[]} */
   const items = [];
   /** @type {Item | undefined} */
   let chosen;
+  /** Captions of removed files. @type {string[]} */
+  const removed = [];
   let best = false;
   /** Whether a photo is being cropped. Until its new file is there, the whole photo would be sent. */
   let isEditing = false;
@@ -63,12 +68,15 @@ export function openSendFiles(from, { context, files, original = false, text = "
   const note = el("p", { class: "send-note", role: "status" });
   const submit = el("button", { class: "send", "aria-label": t("Send") }, icon("send"));
   const strip = el("ul", { class: "send-strip", "aria-label": t("Files") });
-  const caption = el("textarea", {
-    rows: 1,
+  const caption = new TextField({
+    label: t("Caption"),
     placeholder: t("Add a caption"),
-    "aria-label": t("Caption"),
-    dir: "auto",
-    value: text,
+    sources: [mentionSource(() => membersOf(context.talk), context.me)],
+    onChange() {
+      if (chosen) chosen.caption = caption.value;
+      keepCaptions(items);
+    },
+    onSubmit: () => form.requestSubmit(),
   });
   const quality = el("button", {
     type: "button",
@@ -113,10 +121,11 @@ export function openSendFiles(from, { context, files, original = false, text = "
       class: "send-foot",
       onsubmit: (/** @type {Event} */ event) => {
         event.preventDefault();
-        if (dialog.open && !isEditing) send();
+        if (dialog.open && !submit.disabled) send();
       },
     },
-    el("div", { class: "input" }, caption),
+    caption.completions.element,
+    el("div", { class: "input" }, caption.input),
     submit,
   );
   const dialog = el(
@@ -140,14 +149,6 @@ export function openSendFiles(from, { context, files, original = false, text = "
     form,
   );
 
-  caption.addEventListener("input", () => {
-    if (chosen) chosen.caption = caption.value;
-  });
-  caption.addEventListener("keydown", (event) => {
-    if (event.key !== "Enter" || event.shiftKey || matchMedia("(pointer: coarse)").matches) return;
-    event.preventDefault();
-    form.requestSubmit();
-  });
   dialog.addEventListener("paste", (event) => {
     const pasted = filesOf(event.clipboardData);
     if (!pasted.length) return;
@@ -174,9 +175,24 @@ export function openSendFiles(from, { context, files, original = false, text = "
       const item = { source: file, caption: items.length ? "" : text, ...contentOf(file) };
       items.push(item);
       if (extensionOf(file) === "PDF") void addPage(item);
+      checkSize(item).catch((error) => console.warn("cannot check the size of a file:", error));
       chosen ??= item;
     }
     show();
+  }
+
+  /** Sending does not wait for this check, because the upload repeats it. @param {Item} item */
+  async function checkSize(item) {
+    const type = visualTypeOf(item.file);
+    // The size of a photo or video is known only after its conversion.
+    if (!original && type && type !== "image/gif") return;
+    item.limit = await exceededLimit(context.chat, item.file);
+    if (item.limit && dialog.open) show();
+  }
+
+  /** @param {readonly Item[]} unsent */
+  function keepCaptions(unsent) {
+    keep([...removed, ...unsent.map((item) => item.caption)].filter((each) => each.trim()).join("\n"));
   }
 
   /** @param {Item} item */
@@ -189,7 +205,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
       Object.assign(item, cropped, contentOf(cropped.file));
       showLarge(item);
     } finally {
-      crop.disabled = submit.disabled = isEditing = false;
+      crop.disabled = isEditing = false;
       show();
     }
   }
@@ -213,6 +229,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
   function remove(item) {
     const index = items.indexOf(item);
     items.splice(index, 1);
+    removed.push(item.caption);
     release(item);
     if (!items.length) return dialog.close();
     if (chosen === item) chosen = items[Math.min(index, items.length - 1)];
@@ -231,15 +248,19 @@ export function openSendFiles(from, { context, files, original = false, text = "
           : t("{count, plural, =1 {Send file} other {Send # files}}", { count });
     quality.hidden = !(photos || videos) || original;
     crop.hidden = original || !/^image\/(?!gif)/.test((chosen && visualTypeOf(chosen.source)) ?? "");
+    const oversized = items.find(({ limit }) => limit);
+    submit.disabled = isEditing || !!oversized;
+    note.classList.toggle("refused", !!oversized);
     const isUnchanged = original && (photos || videos);
-    note.textContent = isUnchanged ? t("Files are sent unchanged, with any location that they contain.") : "";
+    if (oversized) note.replaceChildren(...refusalOf(oversized));
+    else note.textContent = isUnchanged ? t("Files are sent unchanged, with any location that they contain.") : "";
     if (chosen && chosen.file !== staged?.file) showLarge(chosen);
     caption.value = chosen?.caption ?? "";
     strip.replaceChildren(
       ...items.map((item, index) =>
         el(
           "li",
-          { class: item === chosen ? "chosen" : "" },
+          { class: [item === chosen && "chosen", item.limit && "refused"].filter(Boolean).join(" ") },
           el(
             "button",
             {
@@ -277,6 +298,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
     const ttl = disappearing(talk);
     const album = items.length > 1 ? crypto.getRandomValues(new Uint32Array(2)).join("-") : undefined;
     done();
+    keepCaptions([]);
     dialog.close();
     for (const [index, { file, size, thumb, caption: written }] of items.entries()) {
       const words = withUserNames(membersOf(talk), written.trim());
@@ -318,6 +340,13 @@ export function openSendFiles(from, { context, files, original = false, text = "
   busyWhileOpen(dialog);
   if (matchMedia("(hover: hover)").matches) caption.focus();
 }
+
+/** @param {Item} item */
+const refusalOf = ({ file, limit = 0 }) =>
+  tNodes("{name} is too large. You can send files of up to {size}.", {
+    name: bdi(file.name || t("File")),
+    size: sizeOf(limit),
+  });
 
 /** Returns the parts of an item that belong to its file. @param {File} file */
 function contentOf(file) {

@@ -365,7 +365,7 @@ export class MessageRow extends HTMLElement {
       el("span", { text: question ?? (refusal ? reasonOf(refusal) : t("Not sent.")) }),
       question
         ? button(t("Send anyway"), () => talk.again(message, { confirmed: true }))
-        : button(t("Try again"), () => talk.again(message)),
+        : refusal?.reasonCode !== "file_too_large" && button(t("Try again"), () => talk.again(message)),
       refusal?.isDowngrade &&
         button(t("Send unencrypted"), () => void sendUnencrypted(talk, message).catch(toastError)),
       button(t("Delete"), () => void talk.discard(message)),

@@ -130,7 +130,7 @@ export async function deleteStory(chat, story) {
 
 // Stories of others
 
-/** Reports a story as seen, once. @param {Chat} chat @param {Story} story */
+/** Reports a story as seen, once. Without read receipts, only the user's other devices learn of it. @param {Chat} chat @param {Story} story */
 export function reportSeen(chat, { mid, conv }) {
   const me = inner(chat).user;
   const story = stories.value.get(mid);
@@ -138,9 +138,9 @@ export function reportSeen(chat, { mid, conv }) {
   const next = { ...story, seen: { ...story.seen, [me]: Date.now() } };
   stories.set(new Map(stories.value).set(mid, next));
   void inner(chat).data.commit([{ table: "stories", key: mid, row: next }]);
-  if (!chat.privacy.value.readReceipts) return;
-  sendOnce(chat.talk(conv), { kind: ".seen", body: mid }, newCid()).catch(() => {
-    // Only the author's list of readers lacks this user. The user cannot change that.
+  const talk = chat.talk(chat.privacy.value.readReceipts ? conv : `u:${me}`);
+  sendOnce(talk, { kind: ".seen", body: mid }, newCid()).catch(() => {
+    // The story only stays unseen elsewhere. The user cannot change that.
   });
 }
 

@@ -4,11 +4,14 @@ import { visualTypeOf } from "../../client/internal.js";
 import { chooseFiles, filesOf } from "../media/file-input.js";
 import { compressedVideo } from "../media/compressed-video.js";
 import { allowsSending } from "../media/sending-questions.js";
+import { TextField } from "../messages/text-field.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { fitTextArea } from "../ui/text-area.js";
 import { audience, contacts, sendStory } from "./actions.js";
 import { audienceText } from "./audience-sheet.js";
+import { draftOf, saveDraft } from "./drafts.js";
 import { COLOURS, receivers } from "./rules.js";
 import { loadStyle } from "./style-loader.js";
 import { toast, toastError } from "../ui/toast.js";
@@ -25,28 +28,33 @@ const VIDEO_SIZE = 64_000_000;
 export async function openEditor(chat) {
   await loadStyle();
   let colour = 0;
+  let isSending = false;
   /** @type {{ prepared: Promise<PreparedFile>, address: string, end: AbortController } | undefined} */
   let media;
   const tool = (/** @type {string} */ name, /** @type {string} */ label, /** @type {() => void} */ run) =>
     el("button", { type: "button", class: "icon-button", "aria-label": label, title: label, onclick: run }, icon(name));
-  const text = el("textarea", {
-    class: "story-text",
-    placeholder: t("Write something"),
-    "aria-label": t("Story text"),
-    maxLength: LONGEST_TEXT,
-    dir: "auto",
-    rows: 1,
-    oninput: () => check(),
-  });
-  const caption = el("textarea", {
-    rows: 1,
-    placeholder: t("Add a caption"),
-    "aria-label": t("Caption"),
-    maxLength: LONGEST_TEXT,
-    dir: "auto",
-  });
-  const captionField = el("div", { class: "input", hidden: true }, caption);
-  const area = el("div", { class: "story-stage" }, text);
+  // Both fields show one text, so that it stays when a photo comes or goes.
+  const fieldOf = (/** @type {string} */ label, /** @type {string} */ placeholder) => {
+    const field = new TextField({
+      label,
+      placeholder,
+      maxLength: LONGEST_TEXT,
+      onChange() {
+        text.value = caption.value = field.value;
+        saveDraft(chat, field.value);
+        check();
+      },
+    });
+    field.value = draftOf(chat);
+    return field;
+  };
+  /** @type {TextField} */
+  const text = fieldOf(t("Story text"), t("Write something"));
+  text.input.className = "story-text";
+  /** @type {TextField} */
+  const caption = fieldOf(t("Caption"), t("Add a caption"));
+  const captionField = el("div", { class: "input", hidden: true }, caption.input);
+  const area = el("div", { class: "story-stage" }, text.input);
   const palette = tool("palette", t("Change colour"), () => {
     colour = (colour + 1) % COLOURS.length;
     area.style.background = COLOURS[colour] ?? "";
@@ -91,8 +99,8 @@ export async function openEditor(chat) {
   const dialog = el("dialog", { class: "stories editor", "aria-label": t("New story") }, form);
 
   const check = () => {
-    text.style.setProperty("--length", String(Math.min(300, text.value.length)));
-    send.disabled = !media && !text.value.trim();
+    text.input.style.setProperty("--length", String(Math.min(300, text.value.length)));
+    send.disabled = isSending || (!media && !text.isFilled);
   };
   const forget = () => {
     if (media) URL.revokeObjectURL(media.address);
@@ -108,11 +116,12 @@ export async function openEditor(chat) {
 
   function showText() {
     forget();
-    area.replaceChildren(text);
+    area.replaceChildren(text.input);
     area.style.background = COLOURS[colour] ?? "";
     captionField.hidden = remove.hidden = true;
     palette.hidden = false;
     check();
+    fitTextArea(text.input);
     text.focus();
   }
 
@@ -134,6 +143,7 @@ export async function openEditor(chat) {
     captionField.hidden = remove.hidden = false;
     palette.hidden = true;
     check();
+    fitTextArea(caption.input);
     caption.focus();
     // A file that cannot be read has no width, which is reported below.
     const { ms = 0, w } = await prepared.catch(() => /** @type {Partial<PreparedFile>} */ ({}));
@@ -154,7 +164,7 @@ export async function openEditor(chat) {
   async function submit() {
     const body = text.value.trim();
     if (!media && !body) return;
-    send.disabled = true;
+    send.disabled = isSending = true;
     try {
       const chosen = media;
       const prepared = chosen && (await finish(await chosen.prepared, area, chosen.end.signal));
@@ -169,6 +179,7 @@ export async function openEditor(chat) {
         toast(t("Nobody would get this story. Choose at least one contact."));
         return;
       }
+      saveDraft(chat, "");
       dialog.close();
       toast(
         t("{count, plural, one {Story sent to {count} contact} other {Story sent to {count} contacts}}", { count }),
@@ -176,6 +187,7 @@ export async function openEditor(chat) {
     } catch (error) {
       toastError(error);
     } finally {
+      isSending = false;
       check();
     }
   }

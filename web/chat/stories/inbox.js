@@ -2,6 +2,7 @@
 // library reports such messages as `other`, and does not store them.
 
 import { fileOf, live, loadFiles } from "../../client/internal.js";
+import { moveAnswerToChat } from "./drafts.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
 /** @import { Change, Client } from "../../client/internal.js" */
@@ -74,6 +75,7 @@ export function keepStories(given) {
   async function remove(mids) {
     const gone = mids.flatMap((mid) => stories.value.get(mid) ?? []);
     if (!gone.length) return;
+    for (const story of gone) moveAnswerToChat(chat, story);
     stories.set(new Map([...stories.value].filter(([mid]) => !mids.includes(mid))));
     expire();
     await chat.data.commit(mids.map((mid) => ({ table: "stories", key: mid })));
@@ -131,7 +133,9 @@ export function keepStories(given) {
     if (row.kind === ".seen")
       void loading.then(() => {
         const story = stories.value.get(row.body);
-        if (story && story.conv === row.conv) put([{ ...story, seen: { [row.from]: row.at, ...story.seen } }]);
+        const isOwnNote = row.from === chat.user && row.conv === `u:${chat.user}`;
+        if (story && (story.conv === row.conv || isOwnNote))
+          put([{ ...story, seen: { [row.from]: row.at, ...story.seen } }]);
       });
   });
 }

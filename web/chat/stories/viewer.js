@@ -1,6 +1,7 @@
 // Story viewer: the stories of one person after the other, with answers, and with the readers of own stories.
 
 import { isUnencrypted } from "../../client/internal.js";
+import { TextField } from "../messages/text-field.js";
 import { avatar } from "../ui/avatar.js";
 import { exactTime } from "../ui/dates.js";
 import { el, emit, isRightToLeft } from "../ui/element.js";
@@ -9,6 +10,7 @@ import { layerSwitch } from "../ui/layers.js";
 import { closeMenu, openMenu } from "../ui/menu.js";
 import { ask } from "../ui/sheet.js";
 import { answer, deleteStory, mute, ownStories, people, reportSeen } from "./actions.js";
+import { draftOf, saveDraft } from "./drafts.js";
 import { clusterTime, stories } from "./inbox.js";
 import { readersPanel } from "./readers.js";
 import { isDeletable } from "./rules.js";
@@ -31,7 +33,7 @@ const BACK_PART = 0.3;
 /**
  * @param {Chat} chat
  * @param {string} user Person whose stories come first.
- * @param {string} [mid] Story to begin with. Default: the first unseen one.
+ * @param {string} [mid] Story to begin with. Default: one with a begun answer, or the first unseen one.
  */
 export async function openStories(chat, user, mid) {
   await loadStyle();
@@ -49,7 +51,8 @@ export async function openStories(chat, user, mid) {
           .map((person) => ({ ...person, items: person.stories.map((story) => [story]) }));
   const first = shows[0]?.items ?? [];
   if (!first.length) return toast(t("This story is no longer available."));
-  new Viewer(chat, me, shows).open(mid ? first.findIndex((copies) => copies.some((story) => story.mid === mid)) : -1);
+  const isFirst = (/** @type {Story} */ story) => (mid ? story.mid === mid : draftOf(chat, story));
+  new Viewer(chat, me, shows).open(first.findIndex((copies) => copies.some(isFirst)));
 }
 
 class Viewer {
@@ -70,6 +73,12 @@ class Viewer {
   });
   #pause = this.#tool("pause", t("Pause"), () => this.#hold(!this.#stage.isPaused));
   #more = this.#tool("more", t("Actions"), (at) => this.#openMenu(at));
+  #answer = new TextField({
+    label: t("Reply", {}, "noun"),
+    onChange: () => this.#keepAnswer(),
+    onSubmit: () => this.#sendAnswer(),
+  });
+  #form = this.#answerForm();
   #stage;
   #dialog;
 
@@ -158,7 +167,6 @@ class Viewer {
 
   /** @param {number} person @param {number} item */
   #show(person, item) {
-    const isSame = this.#foot.childElementCount > 0 && person === this.#at[0];
     this.#at = [person, item];
     const [story] = this.#copies;
     if (!story) return this.#dialog.close();
@@ -178,7 +186,7 @@ class Viewer {
     // The deletion is the only action on an own story.
     this.#more.hidden = story.from === this.#me && !isDeletable(this.#copies, clusterTime(this.#chat));
     if (story.from === this.#me) this.#showReaders(false);
-    else if (!isSame) this.#foot.replaceChildren(this.#answerForm(title));
+    else this.#showAnswer(story, title);
     this.#hold(false);
     void this.#stage
       .show(story, /** @type {HTMLElement} */ (bars[item]?.firstElementChild))
@@ -208,6 +216,7 @@ class Viewer {
       this.#at = [0, now];
       this.#showReaders(this.#foot.querySelector(".open") !== null);
     } else if (!stories.value.has(story.mid)) {
+      if (this.#answer.isFilled) return this.#continueInChat(story);
       this.#stage.stop();
       this.#shows = this.#shows.map((show) => ({
         ...show,
@@ -219,8 +228,22 @@ class Viewer {
     }
   }
 
-  /** @param {boolean} on */
-  #hold(on) {
+  /** The begun answer to a story that has ended is in the draft of its conversation. @param {Story} story */
+  #continueInChat({ conv }) {
+    if (!this.#dialog.open) return;
+    this.#dialog.close();
+    emit(document.body, "open-talk", { conv });
+    toast(t("This story is no longer available."));
+  }
+
+  get #isAnswering() {
+    return this.#answer.hasFocus || this.#answer.isFilled;
+  }
+
+  /** Pauses or continues the story. It always waits for a begun answer. @param {boolean} isHeld */
+  #hold(isHeld) {
+    const on = isHeld || this.#isAnswering;
+    this.#pause.disabled = this.#answer.isFilled;
     if (on) this.#stage.pause();
     else this.#stage.play();
     this.#pause.replaceChildren(icon(on ? "play" : "pause"));
@@ -232,10 +255,12 @@ class Viewer {
     const area = this.#area;
     let begin = { time: 0, x: 0, y: 0 };
     let wasPaused = false;
+    let wasAnswering = false;
     area.addEventListener("pointerdown", (event) => {
       if (event.button || /** @type {Element} */ (event.target).closest("a")) return;
       begin = { time: event.timeStamp, x: event.clientX, y: event.clientY };
       wasPaused = this.#stage.isPaused;
+      wasAnswering = this.#isAnswering;
       area.setPointerCapture(event.pointerId);
       this.#stage.pause();
     });
@@ -244,6 +269,8 @@ class Viewer {
       const { time, x, y } = begin;
       begin.time = 0;
       if (clientY - y > 90 && clientY - y > Math.abs(clientX - x)) return this.#dialog.close();
+      // People tap the story to close the keyboard of a phone.
+      if (wasAnswering) return this.#dialog.focus();
       if (!wasPaused) this.#hold(false);
       const { left, right, width } = area.getBoundingClientRect();
       const fromStart = isRightToLeft(area) ? right - clientX : clientX - left;
@@ -266,42 +293,45 @@ class Viewer {
     event.preventDefault();
   }
 
-  /** Field for an answer. @param {string} title */
-  #answerForm(title) {
-    const input = el("textarea", {
-      rows: 1,
-      placeholder: t("Reply to {name}", { name: title }),
-      "aria-label": t("Reply", {}, "noun"),
-      dir: "auto",
-      onfocus: () => this.#hold(true),
-      onblur: () => !input.value && this.#hold(false),
-    });
-    const form = el(
+  #answerForm() {
+    const { input } = this.#answer;
+    input.addEventListener("focus", () => this.#hold(true));
+    input.addEventListener("blur", () => this.#hold(false));
+    return el(
       "form",
       {
         class: "send-foot",
         onsubmit: (/** @type {Event} */ event) => {
           event.preventDefault();
-          const [story] = this.#copies;
-          const text = input.value.trim();
-          if (!text || !story) return;
-          answer(this.#chat, story, text);
-          input.value = "";
-          input.style.height = "";
-          this.#dialog.focus();
-          this.#hold(false);
-          toast(t("Reply sent"));
+          this.#sendAnswer();
         },
       },
       el("div", { class: "input" }, input),
       el("button", { type: "submit", class: "send", "aria-label": t("Send") }, icon("send")),
     );
-    input.addEventListener("keydown", (event) => {
-      if (event.key !== "Enter" || event.shiftKey || matchMedia("(pointer: coarse)").matches) return;
-      event.preventDefault();
-      form.requestSubmit();
-    });
-    return form;
+  }
+
+  /** @param {Story} story @param {string} name Its author. */
+  #showAnswer(story, name) {
+    if (!this.#form.isConnected) this.#foot.replaceChildren(this.#form);
+    this.#answer.input.placeholder = t("Reply to {name}", { name });
+    this.#answer.value = draftOf(this.#chat, story);
+  }
+
+  #keepAnswer() {
+    const [story] = this.#copies;
+    if (story) saveDraft(this.#chat, this.#answer.value, story);
+    this.#hold(false);
+  }
+
+  #sendAnswer() {
+    const [story] = this.#copies;
+    if (!story || !this.#answer.isFilled) return;
+    answer(this.#chat, story, this.#answer.value.trim());
+    this.#answer.value = "";
+    this.#dialog.focus();
+    this.#keepAnswer();
+    toast(t("Reply sent"));
   }
 
   /** @param {Element} at */

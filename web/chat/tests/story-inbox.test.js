@@ -34,3 +34,26 @@ test("a node cannot get a story past the encryption", async (t) => {
     ],
   );
 });
+
+/** Returns Ann's chat with one story of Bob, and a function that delivers a message. */
+async function withStory(t) {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const chat = new Client({ url: "http://localhost", signedOut: true });
+  await settle();
+  chat.data = new Data(memoryStore(), chat);
+  chat.me.set({ user: "ann", device: "d" });
+  keepStories(chat);
+  const deliver = async (message) => {
+    chat.share({ frame: { n: 1, ev: "message", d: { at: Date.now(), ...message } } });
+    await settle();
+  };
+  await deliver({ mid: "1", conv: "u:bob", from: "bob", kind: ".story", body: "At the lake" });
+  return { chat, deliver };
+}
+
+test("a story is seen if another device says so in the conversation with oneself", async (t) => {
+  const { deliver } = await withStory(t);
+  await deliver({ mid: "2", conv: "u:eve", from: "eve", kind: ".seen", body: "1" });
+  await deliver({ mid: "3", conv: "u:ann", from: "ann", kind: ".seen", body: "1" });
+  assert.deepEqual(Object.keys(stories.value.get("1").seen ?? {}), ["ann"]);
+});
