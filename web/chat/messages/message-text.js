@@ -3,6 +3,7 @@
 
 import { clientFieldsOf, fileOf } from "../../client/internal.js";
 import { formatNumber, t } from "../i18n/translation.js";
+import { lengthOfHead } from "./code-block.js";
 import { LINK, linkOf } from "./links.js";
 
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
@@ -56,19 +57,30 @@ export const ELEMENTS = /** @type {const} */ ({ "*": "strong", _: "em", "~": "s"
 /** @typedef {keyof typeof ELEMENTS} Mark */
 /** @typedef {{ mark: Mark, start: number, end: number }} Marked Places of both marks. */
 
-// A mark begins a word: it follows white space, an opening character, a dash, wide punctuation, an emoji or another mark.
+// A mark begins a word: it follows white space, an opening character, wide punctuation, an emoji, another mark or a dash.
+// Only a long dash can touch the word before it, because codes have short ones.
 const OPENING =
-  /```|(?<=^|[\s\p{Ps}\p{Pi}\p{Pd}"'¿¡，。、：！？*_~`\p{Extended_Pictographic}\u{FE0F}])([*_~`])(?!\s|\1)/gu;
+  /```|(?<=(?:^|\s)\p{Pd}?|[\p{Ps}\p{Pi}—"'¿¡，。、：！？*_~`\p{Extended_Pictographic}\u{FE0F}])([*_~`])(?!\s|\1)/gu;
 const CLOSED = /^[\p{L}\p{N}]/u;
+/** Beginnings that are no marks: `COUNT(*)`, `*.txt`, `~/bin`. */
+const FALSE_OPENING = /^(?:[*_~](?:[\p{Pe}\p{Pf},;]|\.[^.])|~\/)/u;
+/** Characters before a sign that ends no words: `src/*`, `f(*)`. The bracket of `:(` does end them. */
+const FALSE_ENDING = /(?:[/\\]|(?<![:;-])\p{Ps})$/u;
+/** Signs that are part of a picture: the mouth of `-_-`, a quoted `'*'`, and the star of the emoji for that key. */
+const PICTURE = /([-^*~_"'.;:=+@$#<>|])(?!\1)[*_~]\1|\*(?=\u{FE0F}|\u{20E3})/gu;
+const WORD = /[\p{L}\p{N}\p{Extended_Pictographic}\p{Regional_Indicator}]|\u{20E3}/u;
+
+/** Whether a text has something to mark: a letter, a digit or an emoji. @param {string} text */
+export const hasWord = (text) => WORD.test(text);
 
 /**
  * Finds the marked parts of a text, but none inside others. A mark begins and ends a word, and has its partner on the
- * same line; a block can have many lines.
+ * same line; a block can have many lines. Signs around no word are no marks.
  *
  * @param {string} text
  */
 function* markedParts(text) {
-  // Ends of the lines that have no partner for a mark. Without them, a text of many marks would take long.
+  // Places up to which a mark has no partner. Without them, a text of many marks would take long.
   /** @type {Partial<Record<Mark, number>>} */
   const alone = {};
   const opening = new RegExp(OPENING);
@@ -76,13 +88,16 @@ function* markedParts(text) {
     const mark = /** @type {Mark} */ (found[0]);
     const start = found.index;
     if (start < (alone[mark] ?? 0) || text[start - 1] === mark) continue;
+    if (FALSE_OPENING.test(text.slice(start, start + 3))) continue;
     const lineEnd = mark === "```" ? text.length : endOfLine(text, start);
     const end = partner(text, mark, start + mark.length, lineEnd);
     if (end < 0) {
       alone[mark] = lineEnd;
-    } else {
+    } else if (hasWord(text.slice(start, end))) {
       yield { mark, start, end };
       opening.lastIndex = end + mark.length;
+    } else {
+      alone[mark] = end + mark.length;
     }
   }
 }
@@ -102,7 +117,7 @@ function endOfLine(text, from) {
 function partner(text, mark, from, lineEnd) {
   for (let at = text.indexOf(mark, from + 1); at >= 0 && at < lineEnd; at = text.indexOf(mark, at + 1)) {
     const ends = /\S/.test(text.charAt(at - 1)) && !CLOSED.test(text.slice(at + 1, at + 3));
-    if (ends || mark === "```") return at;
+    if (mark === "```" || (ends && (mark === "`" || !FALSE_ENDING.test(text.slice(at - 2, at))))) return at;
   }
   return -1;
 }
@@ -118,8 +133,11 @@ function partner(text, mark, from, lineEnd) {
  * @returns {T[]}
  */
 export function atMarks(body, parts, plain, wrap) {
-  // Links and names can contain characters that look like marks.
-  const text = parts.map(({ text, link, user }) => (link || user ? "x".repeat(text.length) : text)).join("");
+  // Links, names and pictures can contain characters that look like marks.
+  const text = parts
+    .map(({ text, link, user }) => (link || user ? "x".repeat(text.length) : text))
+    .join("")
+    .replace(PICTURE, (picture) => "#".repeat(picture.length));
   /** @type {typeof plain} */
   const within = (from, to) => {
     /** @type {T[]} */
@@ -127,7 +145,9 @@ export function atMarks(body, parts, plain, wrap) {
     let done = from;
     for (const { mark, start, end } of markedParts(text.slice(from, to))) {
       const inner = ELEMENTS[mark] === "code" ? plain : within;
-      all.push(...plain(done, from + start), ...wrap(mark, inner(from + start + mark.length, from + end)));
+      const first = from + start + mark.length;
+      const head = mark === "```" ? lengthOfHead(body.slice(first, from + end)) : 0;
+      all.push(...plain(done, from + start), ...wrap(mark, inner(first + head, from + end)));
       done = from + end + mark.length;
     }
     all.push(...plain(done, to));

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { withIsolatedNumbers } from "../messages/digit-groups.js";
 import { changeText } from "../messages/change-text.js";
 import { preview } from "../messages/kinds/table.js";
-import { isFewEmoji, partsOf, withoutMarks } from "../messages/message-text.js";
+import { atMarks, isFewEmoji, partsOf, withoutMarks } from "../messages/message-text.js";
 import { paragraphsOf } from "../messages/paragraphs.js";
 import { atSpans } from "../messages/spans.js";
 
@@ -170,11 +170,70 @@ test("marks need a partner at the other end of the words", () => {
   const texts = [
     ["*bold* and _italic, ~all~_ of `*it*`", "bold and italic, all of *it*"],
     ["(*now*), *a*b* 2 * 3 * 4 snake_case_name ** *", "(now), a*b 2 * 3 * 4 snake_case_name ** *"],
-    ["*one\ntwo* ```\n*x*\n```", "*one\ntwo* \n*x*\n"],
+    ["*one\ntwo* ```\n*x*\n```", "*one\ntwo* *x*\n"],
   ];
   for (const [text, plain] of texts) assert.equal(withoutMarks(text, []), plain);
   const unchanged = ["¯\\_(ツ)_/¯", "__init__", "https://example.org/_a_/b", "@_bob_"];
   for (const text of unchanged) assert.equal(withoutMarks(text, ["_bob_"]), text);
+});
+
+test("signs that mark no words stay", () => {
+  const texts = [
+    ...["*_*", "-_- ok -_-", "*_* wow *_*", "~_~ zzz ~_~", "_._", "*!*", "`->` or `=>`", "```\n+-+\n``` a ```"],
+    ...["k7-_Xp3_-9", "int *a, *b; /* both */", "COUNT(*), MAX(*)", "rm *.tmp old*", "~/a and b~", "'*' or '*'"],
+    "*️⃣a*️⃣",
+  ];
+  for (const text of texts) assert.equal(withoutMarks(text, []), text);
+  const marked = "*👍* -*a* so—_b_ *c :(* (*d (e)*) _f -_- g_ `.env` *...h*";
+  assert.equal(withoutMarks(marked, []), "👍 -a so—b c :( (d (e)) f -_- g .env ...h");
+  for (const plain of ["> <", "> ", "* * *\n* * *", "- -\n- -"]) assert.deepEqual(paragraphsOf(plain), [plain]);
+});
+
+test("a block of code begins with its first line of content", () => {
+  for (const [block, shown] of [
+    ["\n\n  a\n b\n", "  a\n b\n"],
+    ["js\nrun()\n", "run()\n"],
+    ["C++ \r\n\r\nrun()", "run()"],
+    ["python\n", "python\n"],
+    ["\nrust\nis fine", "rust\nis fine"],
+    ["milk\neggs", "milk\neggs"],
+    ["go home\nnow", "go home\nnow"],
+  ])
+    assert.equal(withoutMarks(`\`\`\`${block}\`\`\``, []), shown);
+});
+
+test("formatting removes no character except the marks around real content", () => {
+  const pieces = [..."**__~~``--  \n\n>.(/:'aZ7ü東👍", "```", "> ", "- ", "1. ", "js", "@bob", "https://a.example/_b_"];
+  const hasContent = (text) => /[\p{L}\p{N}👍]/u.test(text);
+  let [seed, marks] = [113, 0];
+  const below = (limit) => (seed = (seed * 48_271) % 2_147_483_647) % limit;
+  /** Returns the pattern of all texts that may be shown like this one. */
+  const sourceOf = (body) =>
+    atMarks(
+      body,
+      partsOf(body, ["bob"]),
+      (from, to) => [{ text: body.slice(from, to), source: body.slice(from, to) }],
+      (mark, inner) => {
+        const [text, source] = ["text", "source"].map((name) => inner.map((part) => part[name]).join(""));
+        assert.ok(hasContent(text), JSON.stringify(body));
+        marks++;
+        return [{ text, source: `${mark}${mark === "```" ? "\0" : ""}${source}${mark}` }];
+      },
+    ).map(({ source }) => source.replace(/[$()*+./?[\\\]^{|}]/g, "\\$&").replaceAll("\0", "( *js *\n)?(\\s*\n)?"));
+  for (let round = 0; round < 20_000; round++) {
+    const body = Array.from({ length: 1 + below(16) }, () => pieces[below(pieces.length)]).join("");
+    const lines = paragraphsOf(body).flatMap((paragraph) => {
+      if (typeof paragraph === "string") return paragraph;
+      assert.ok(hasContent(paragraph.lines.map(({ text }) => text).join("")), JSON.stringify(body));
+      return paragraph.lines.map(({ text, value }) => `${value ? `${value}.` : ">"} ${text}\n`);
+    });
+    const withOneSign = (text) => text.replace(/^[-*] /gm, "> ").replace(/\n$/, "");
+    assert.equal(withOneSign(lines.join("").replace(/\n+$/, "")), withOneSign(body.replace(/\n+$/, "")));
+    const source = sourceOf(body).join("");
+    if (source.includes("js *")) assert.match(body, new RegExp(`^${source}$`));
+    else assert.equal(source.replace(/\\(.)/g, "$1"), body);
+  }
+  assert.ok(marks > 500, `${marks} marks`);
 });
 
 test("up to three emoji are shown large", () => {
