@@ -21,6 +21,7 @@ export { fileOf, toBase64url } from "./model/file.js";
 export { fitsInto, isEncryptedOnly, outerKindOf } from "./model/kinds.js";
 export { NICKNAMES, readNickname, replacesNickname } from "./model/nickname.js";
 export { EDITED, noticeBody, pointersIn } from "./model/repetition.js";
+export { CLOSE_POLL, VOTE, tallyOf } from "./model/poll.js";
 export { withRight } from "./model/roles.js";
 export {
   LATE_FILE,

@@ -1,5 +1,8 @@
 // Message actions: reactions, edits, polls, stars, settings, and second attempts after a refusal.
 
+import { Refusal } from "./http.js";
+import { CLOSE_POLL, VOTE } from "./model/poll.js";
+import { isNoAdmin } from "./model/roles.js";
 import { changedStars } from "./model/settings.js";
 import { ensurePreparingLeader, hasOriginal } from "./outbox/originals.js";
 import { findRow, retry } from "./outbox/rows.js";
@@ -41,7 +44,17 @@ export function edit(talk, message, text, { spans, buttons, mentions } = {}) {
 }
 
 /** @param {Talk} talk @param {Message} message @param {readonly number[]} options */
-export const vote = (talk, message, options) => annotate(talk, message, ".vote", JSON.stringify(options));
+export const vote = (talk, message, options) => annotate(talk, message, VOTE, JSON.stringify(options));
+
+/** @param {Talk} talk @param {Message} message */
+export async function closePoll(talk, { mid, from, poll }) {
+  if (!mid || !poll || poll.closed) return;
+  const { user } = talk.chat;
+  const isAuthor = from === user;
+  if (!isAuthor && (talk.conv[0] !== "g" || isNoAdmin(talk.summary.roles, user)))
+    throw new Refusal({ code: "forbidden", message: "only its author or an admin of the group can close a poll" });
+  await talk.post({ kind: CLOSE_POLL, body: "", replyTo: mid, ...(!isAuthor && { client: { as_admin: true } }) });
+}
 
 /** Clients that do not know the kind may print the body. @param {Talk} talk @param {Message} message @param {boolean} on */
 export const pin = (talk, message, on) => annotate(talk, message, ".pin", on ? "📌" : "");

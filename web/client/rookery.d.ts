@@ -371,6 +371,8 @@ export interface Talk {
   poll(question: string, options: readonly string[], many?: boolean): Promise<Message>;
   /** Votes for options of a poll, by their indexes. Replaces the user's earlier vote; an empty list takes it back. */
   vote(message: Message, options: readonly number[]): Promise<void>;
+  /** Ends the voting for everyone, for good. Rejects with `forbidden` unless the user is the poll's author or an admin of the group. */
+  closePoll(message: Message): Promise<void>;
   /** The 20 newest pins, newest first, without deleted messages. Empty for a message request. */
   readonly pins: Live<readonly Pin[]>;
   /** Pins or unpins a message for everyone. Rejects with `forbidden` in a group that keeps this for its admins. */
@@ -487,6 +489,8 @@ export interface Message extends Readonly<ContentFields> {
     readonly options: readonly { readonly text: string; readonly users: readonly string[] }[];
     /** Whether a user can choose several options. */
     readonly many: boolean;
+    /** Set if the poll is closed, so that later votes do not count. Without `by` and `at`, it was sent closed, as by an import. */
+    readonly closed?: { readonly by?: string; readonly at?: number };
     /** Whether a vote came as clear text in an encrypted conversation. */
     readonly unencrypted?: boolean;
   };

@@ -255,6 +255,11 @@ export class Talk {
     return this.#queued(() => actions.vote(this, message, options));
   }
 
+  /** @param {Message} message */
+  closePoll(message) {
+    return this.#queued(() => actions.closePoll(this, message));
+  }
+
   /** @param {Message} message @param {string} emoji */
   react(message, emoji) {
     return this.#queued(() => actions.react(this, message, emoji));

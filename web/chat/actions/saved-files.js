@@ -1,6 +1,7 @@
-// Saved files: gives the files of messages to the user's disk, or to other apps.
+// Saved files: gives the files of messages to the user's disk, to the browser's viewer, or to other apps.
 
 import { t } from "../i18n/translation.js";
+import { claimsPdf, isViewable, viewPdf } from "../media/pdf-viewer.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { el } from "../ui/element.js";
 import { isIos } from "../ui/platform.js";
@@ -22,6 +23,17 @@ const PAUSE_MS = 150;
 export async function saveFile(chat, message, options) {
   try {
     download(await namedFileOf(chat, message, options));
+  } catch (error) {
+    if (!options?.signal?.aborted) toastError(error);
+  }
+}
+
+/** Shows a PDF file if that is safe, and saves any other file. Shows a failure. @type {typeof saveFile} */
+export async function viewOrSaveFile(chat, message, options) {
+  try {
+    const file = await namedFileOf(chat, message, options);
+    if (claimsPdf(fileIn(message)) && (await isViewable(file))) await viewPdf(file);
+    else download(file);
   } catch (error) {
     if (!options?.signal?.aborted) toastError(error);
   }

@@ -5,14 +5,16 @@ import { confirmDeleteMessages, confirmEraseMessages } from "../messages/deletio
 import { setDraftReply } from "../messages/draft-reply.js";
 import { questionOf } from "../messages/file-questions.js";
 import { isForwardable, kindOf } from "../messages/kinds/table.js";
-import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
+import { formOf, isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { canSend } from "../messages/permissions.js";
 import { publicName, publicText } from "../messages/public-text.js";
 import { emit } from "../ui/element.js";
 import { isWithinEraseTime } from "../ui/erase-time.js";
 import { closeLayers } from "../ui/layers.js";
 import { nicknameOf } from "../ui/names.js";
+import { ask } from "../ui/sheet.js";
 import { copy, toastError } from "../ui/toast.js";
+import { canCopyPhotos, copyPhoto } from "./copied-photo.js";
 import { canShareFiles, saveFiles, shareFiles } from "./saved-files.js";
 
 /** @import { GroupTalk, Message } from "../../client/rookery.js" */
@@ -107,6 +109,14 @@ const ACTIONS = {
     isPossible: canShareFiles,
     run: (messages, { chat }) => shareFiles(chat, messages),
   },
+  copyPhoto: {
+    icon: "copy",
+    label: () => t("Copy"),
+    // An unsent photo can still have its location.
+    accepts: (message, place) => isSent(message) && hasFile(message, place) && isPhoto(message),
+    isPossible: canCopyPhotos,
+    run: ([message], { chat }) => copyPhoto(chat, message),
+  },
   copy: {
     icon: "copy",
     label: (messages, place) => (messages.length === 1 && hasFile(messages[0], place) ? t("Copy caption") : t("Copy")),
@@ -149,6 +159,16 @@ const ACTIONS = {
     accepts: (message, { talk, view, request }) =>
       !!view && !request && isSent(message) && !message.blocked && canSend(talk, ".pin"),
     run: ([message], place) => place.talk.pin(message, !isPinned(message, place)),
+  },
+  closePoll: {
+    icon: "poll",
+    label: () => t("Close poll"),
+    accepts: isClosable,
+    async run([message], { talk }) {
+      const text = t("Nobody can vote or change their vote afterwards. This cannot be undone.");
+      const choices = [{ value: "close", label: t("Close poll"), danger: true }];
+      return !!(await ask({ title: t("Close this poll?"), text, choices })) && talk.closePoll(message);
+    },
   },
   select: {
     icon: "check",
@@ -229,6 +249,18 @@ export const canReact = (message, { talk }) => isSent(message) && canSend(talk, 
 /** @param {Message} message */
 function isDeletable({ mid, change }) {
   return !!mid && !change;
+}
+
+/** @param {Message} message */
+function isPhoto(message) {
+  const file = mediaOf(message);
+  return !!file && formOf(file) === "photo";
+}
+
+/** @param {Message} message @param {Place} place */
+function isClosable(message, { talk, me }) {
+  if (!isSent(message) || !message.poll || message.poll.closed || !canSend(talk, ".close-poll")) return false;
+  return message.from === me || /** @type {Partial<GroupTalk>} */ (talk).group?.value.myRole === "admin";
 }
 
 /** @param {Message} message @param {Place} place */

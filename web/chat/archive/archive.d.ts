@@ -33,6 +33,7 @@ export interface ArchivedMessage {
     readonly many: boolean;
     readonly options: readonly { readonly text: string; readonly people: readonly string[] }[];
     readonly unnamed?: UnnamedVotes;
+    readonly closed?: boolean;
   };
 }
 

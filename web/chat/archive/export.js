@@ -98,6 +98,7 @@ async function namesOf(chat, conv, messages) {
       ...mentions,
       ...reactions.flatMap((each) => each.users),
       ...(poll?.options.flatMap((each) => each.users) ?? []),
+      ...(poll?.closed?.by ? [poll.closed.by] : []),
     ])
       users.add(user);
     for (const user of Object(change).users ?? [Object(change).user ?? from]) users.add(user);

@@ -99,6 +99,7 @@ export function draftFor(message, { people, me, file, replyTo, now }) {
             question: poll.question,
             options: poll.options.map((option) => option.text),
             many: poll.many,
+            ...(poll.closed && { closed: true }),
           }),
         }
       : (message.content ?? { body: text });

@@ -30,7 +30,7 @@ import { formatList, language, t } from "../i18n/translation.js";
  * @property {number} [expires_at]
  * @property {readonly { emoji: string, users: readonly string[] }[]} [reactions]
  * @property {{ question: string, many: boolean, options: readonly { text: string, users: readonly string[] }[],
- *   unnamed?: import("./archive.js").UnnamedVotes }} [poll]
+ *   unnamed?: import("./archive.js").UnnamedVotes, closed?: { by?: string, at?: number } }} [poll]
  * @property {ExportedFile} [file]
  * @property {object} [location]
  */
@@ -195,14 +195,14 @@ function textNode(text, mentions, nameOf) {
 }
 
 /** @param {NonNullable<ExportedMessage["poll"]>} poll @param {(users: readonly string[]) => string} names */
-function pollNode({ question, options, unnamed }, names) {
+function pollNode({ question, options, unnamed, closed }, names) {
   const counts = options.map(({ users }, index) => users.length + (unnamed?.counts[index] ?? 0));
   const most = Math.max(1, ...counts);
   const rows = options.map(({ text, users }, index) => {
     const meter = markup`<meter value="${counts[index]}" max="${most}"></meter>`;
     return markup`<li dir="auto">${text} <small>${names(users)}</small>${meter}</li>`;
   });
-  return markup`<b dir="auto">${question}</b><ul>${rows}</ul>`;
+  return markup`<b dir="auto">${question}</b><ul>${rows}</ul>${closed && markup`<small>${t("Poll closed")}</small>`}`;
 }
 
 /** @param {NonNullable<ExportedMessage["reactions"]>} reactions @param {(users: readonly string[]) => string} names */

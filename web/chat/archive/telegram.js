@@ -159,7 +159,8 @@ function pollOf({ poll }) {
   const votes = counts.reduce((sum, count) => sum + count);
   const voters = countOf(poll.total_voters) || votes;
   const options = answers.map((answer) => ({ text: plainText(answer.text), people: [] }));
-  return { question: plainText(poll.question), many: votes > voters, options, unnamed: { voters, counts } };
+  const read = { question: plainText(poll.question), many: votes > voters, options, unnamed: { voters, counts } };
+  return poll.closed === true ? { ...read, closed: true } : read;
 }
 
 /** @param {unknown} value */

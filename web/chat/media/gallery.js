@@ -2,7 +2,7 @@
 
 import { findMessages, isDeletion, isEdit } from "../../client/internal.js";
 import { openActionMenu, uncover } from "../actions/menu.js";
-import { saveFile } from "../actions/saved-files.js";
+import { viewOrSaveFile } from "../actions/saved-files.js";
 import { SelectionBar } from "../actions/selection-bar.js";
 import { dateFormat, exactTime, shortTime } from "../ui/dates.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
@@ -13,6 +13,7 @@ import { asWritten } from "../messages/imported-messages.js";
 import { fileTile } from "./file-tile.js";
 import { factsOf } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
+import { claimsPdf } from "./pdf-viewer.js";
 import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
 import { webLinksIn } from "../messages/preview-card.js";
 import { refill, showPage } from "../ui/sheet-page.js";
@@ -320,7 +321,12 @@ class Gallery extends LiveElement {
     const file = /** @type {import("../../client/rookery.js").MediaFile} */ (mediaOf(message));
     const button = el(
       "button",
-      { type: "button", class: "item", title: t("Save"), onclick: () => void saveFile(this.context.chat, message) },
+      {
+        type: "button",
+        class: "item",
+        title: claimsPdf(file) ? undefined : t("Save"),
+        onclick: () => void viewOrSaveFile(this.context.chat, message),
+      },
       fileTile(file),
       el(
         "span",

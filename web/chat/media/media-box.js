@@ -1,11 +1,12 @@
 // Files of a message: an album of pictures, a recording, or a file with its name.
 
 import { hasOriginal } from "../../client/internal.js";
-import { saveFile } from "../actions/saved-files.js";
+import { saveFile, viewOrSaveFile } from "../actions/saved-files.js";
 import { el } from "../ui/element.js";
 import { filePage, fileTile } from "./file-tile.js";
 import { factsOf, fileKey } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
+import { claimsPdf } from "./pdf-viewer.js";
 import { inOrder, linesOf } from "../messages/message-blocks.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { ringButton, setPart } from "../ui/progress-ring.js";
@@ -108,40 +109,44 @@ export class MediaBox extends HTMLElement {
     const isSending = message.state === "waiting" && message.progress !== undefined;
     const mark = ringButton(isSending ? "close" : "save", isSending ? t("Cancel sending") : t("Save"), () => {
       if (isSending) void talk.discard(message);
-      else void this.#save(chat, message, mark);
+      else void this.#load(saveFile, chat, message, mark);
     });
     if (isSending) setPart(mark, message.progress);
     const isPhoto = file.type.startsWith("image/");
     const name = file.name ?? t("File");
     const page = !isPhoto && filePage(file);
     this.classList.toggle("with-page", !!page);
-    this.replaceChildren(
-      page || "",
+    const label = [
+      fileTile(file),
       el(
-        "div",
-        { class: "file" },
-        fileTile(file),
-        el(
-          "span",
-          { class: "file-text" },
-          el("b", { dir: "auto", title: name, text: name }),
-          el("small", { text: factsOf(file) }),
-          isPhoto && !hasOriginal(message) ? el("small", { text: t("This photo cannot be shown here.") }) : null,
-        ),
-        mark,
+        "span",
+        { class: "file-text" },
+        el("b", { dir: "auto", title: name, text: name }),
+        el("small", { text: factsOf(file) }),
+        isPhoto && !hasOriginal(message) ? el("small", { text: t("This photo cannot be shown here.") }) : null,
       ),
-    );
+    ];
+    const view = () => void this.#load(viewOrSaveFile, chat, message, mark);
+    const opener =
+      claimsPdf(file) &&
+      !isSending &&
+      el("button", { type: "button", class: "file-opener", "data-for": "file", onclick: view }, ...label);
+    if (opener && page) page.addEventListener("click", view);
+    this.replaceChildren(page || "", el("div", { class: "file" }, ...(opener ? [opener] : label), mark));
   }
 
   /**
+   * Runs an action on a file, and shows its download in the ring.
+   *
+   * @param {typeof saveFile} action
    * @param {Context["chat"]} chat
    * @param {Message} message
    * @param {HTMLElement} mark
    */
-  async #save(chat, message, mark) {
+  async #load(action, chat, message, mark) {
     if (mark.matches(".turning")) return;
     setPart(mark, 0);
-    await saveFile(chat, message, { onProgress: (part) => setPart(mark, part) });
+    await action(chat, message, { onProgress: (part) => setPart(mark, part) });
     setPart(mark, undefined);
   }
 }

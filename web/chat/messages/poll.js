@@ -10,6 +10,8 @@ import { canSend } from "./permissions.js";
 
 /** Number of voters whose pictures stand beside an option. */
 const FACES_MAX = 3;
+/** Number of voters whom the tooltip of an option names. Each name can cause a request for a profile. */
+const NAMES_MAX = 20;
 
 /**
  * Creates the element of a poll.
@@ -19,10 +21,14 @@ const FACES_MAX = 3;
  * @param {(options: number[]) => void} vote
  * @param {() => void} showVotes
  */
-export function pollNode({ question, options, many, unencrypted, unnamed }, context, vote, showVotes) {
+export function pollNode({ question, options, many, closed, unencrypted, unnamed }, context, vote, showVotes) {
   const { talk, me, nameOf, avatarOf, request } = context;
   const faceOf = (/** @type {string} */ id) =>
     avatar({ title: nameOf(id), id, avatar: request ? undefined : avatarOf?.(id), size: 22 });
+  const namesOf = (/** @type {readonly string[]} */ users) => {
+    const names = users.slice(0, NAMES_MAX).map((user) => (user === me ? t("You") : nameOf(user)));
+    return formatList(users.length > NAMES_MAX ? [...names, "…"] : names);
+  };
   const voters = new Set(options.flatMap(({ users }) => users));
   const total = voters.size + (unnamed?.voters ?? 0);
   const mine = options.flatMap(({ users }, index) => (users.includes(me) ? [index] : []));
@@ -35,9 +41,9 @@ export function pollNode({ question, options, many, unencrypted, unnamed }, cont
   };
   return el(
     "div",
-    { class: "poll", role: "group", "aria-label": question },
+    { class: closed ? "poll closed" : "poll", role: "group", "aria-label": question },
     el("b", { text: question, dir: "auto" }),
-    el("small", { text: many ? t("Choose one or more") : t("Choose one", {}, "poll") }),
+    el("small", { text: closed ? t("Poll closed") : many ? t("Choose one or more") : t("Choose one", {}, "poll") }),
     ...options.map(({ text, users }, index) => {
       const bar = el("i");
       const count = users.length + (unnamed?.counts[index] ?? 0);
@@ -49,8 +55,8 @@ export function pollNode({ question, options, many, unencrypted, unnamed }, cont
           type: "button",
           class: "option",
           "aria-pressed": chosen,
-          disabled: !canSend(talk, ".vote"),
-          title: formatList(users.map((user) => (user === me ? t("You") : nameOf(user)))),
+          disabled: !!closed || !canSend(talk, ".vote"),
+          title: namesOf(users),
           "data-for": `option ${index}`,
           onclick: () => choose(index),
         },

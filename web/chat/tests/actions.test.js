@@ -60,6 +60,12 @@ test("a forwarded text or caption has public names, its styles, and nothing that
     assert.deepEqual([client, mentions, quote], [{ forwarded: true }, undefined, undefined]);
 });
 
+test("the author or an admin closes an open poll", () => {
+  const closes = (more, where) => offered([text({ kind: "poll", poll: {}, ...more })], where).includes("closePoll");
+  assert.ok(closes({}, { post: "admins" }) && closes({ from: "bob" }, { myRole: "admin" }));
+  assert.ok(!closes({ from: "bob" }) && !closes({ poll: { closed: {} } }) && !closes({}, { myRole: "gone" }));
+});
+
 test("a selection is deleted for everyone only if each of its messages can be", () => {
   assert.deepEqual(offered([text(), photo()]), ["save", "copy", "forward", "deleteForMe", "erase"]);
   for (const other of [{ from: "bob" }, { at: Date.now() - 49 * 3_600_000 }]) {

@@ -105,6 +105,7 @@ const BODIES = {
     // A cut list would change the meaning of the poll.
     options: (value) => (Object(value).length > OPTIONS_MAX ? undefined : list(text())(value)),
     many: Boolean,
+    closed: flag,
   }),
   location: record({ lat: number(-90, 90), lon: number(-180, 180), accuracy_m: number(0) }),
   call: record({

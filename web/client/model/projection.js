@@ -4,6 +4,7 @@ import { Refusal } from "../http.js";
 import { contentFieldsIn, editedFields, withoutContentFields } from "./content-fields.js";
 import { bodyOf, choicesOf, clientFieldsOf } from "./content-parser.js";
 import { fileOf } from "./file.js";
+import { tallyOf } from "./poll.js";
 import { includes } from "./ranges.js";
 import {
   LATE_FILE,
@@ -47,7 +48,7 @@ function group(choices) {
   /** @type {Map<T, string[]>} */
   const groups = new Map();
   for (const [user, chosen] of choices) {
-    for (const choice of new Set(chosen)) groups.set(choice, [...(groups.get(choice) ?? []), user]);
+    for (const choice of new Set(chosen)) if (!groups.get(choice)?.push(user)) groups.set(choice, [user]);
   }
   return groups;
 }
@@ -55,16 +56,19 @@ function group(choices) {
 /** Returns the mark of a reaction or a poll, if one of its silent messages has it. @param {Row[]} relations */
 const markOf = (relations) => (relations.some(isUnencrypted) ? { unencrypted: true } : {});
 
-/** @param {string} body @param {Row[]} votes */
-function pollOf(body, votes) {
-  const { question, options, many = false } = bodyOf("poll", body);
+/** @param {Row} row @param {readonly Row[]} relations @returns {Message["poll"]} */
+function pollOf(row, relations) {
+  const { question, options, many = false, closed } = bodyOf("poll", row.body);
   if (question === undefined || !options) return;
+  const { closing, votes } = tallyOf(row, relations);
   const users = group(votes.map((vote) => [vote.from, choicesOf(vote.body).slice(0, many ? options.length : 1)]));
   return {
     question,
     many,
     options: options.map((text, i) => ({ text, users: users.get(i) ?? [] })),
     ...markOf(votes),
+    ...(closed && { closed: {} }),
+    ...(closing && { closed: { by: closing.from, at: closing.at } }),
   };
 }
 
@@ -175,7 +179,7 @@ export function project(row, relations, context) {
     replyTo,
     expiresAt,
     progress: row.progress,
-    poll: kind === "poll" ? pollOf(erased ? "" : (row.body ?? ""), newest(".vote")) : undefined,
+    poll: kind === "poll" && !erased ? pollOf(row, sorted) : undefined,
     refusal: refusal && new Refusal(refusal),
     change,
   };

@@ -3,6 +3,7 @@
 // A message is judged once, when it arrives, so a later change of a role changes no verdict. Unknown roles permit everything.
 
 import { maySend, sendersOf } from "./kinds.js";
+import { claimsAdmin } from "./poll.js";
 import { TIMER } from "./timer.js";
 
 /** @import { Events } from "../rookery.js" */
@@ -55,6 +56,9 @@ export function permits(roles, user, kind) {
   return maySend(kind, roles.admins.includes(user) ? "admin" : "member", roles);
 }
 
+/** Whether the roles are known, and a user is none of the admins. @param {Roles | undefined} roles @param {string} user */
+export const isNoAdmin = (roles, user) => !!roles?.admins && !roles.admins.includes(user);
+
 /** Whether receivers judge a kind by the role of its sender. @param {string} kind */
 export const needsRole = (kind) => kind[0] === "." && sendersOf(kind) !== "members";
 
@@ -65,9 +69,12 @@ export const withRight = (roles, row) =>
     : row;
 
 /** Whether a message counts. @param {Roles | undefined} roles @param {Row} row @param {boolean} isSameEra Whether its `n` is from the present log. */
-export function admits(roles, { mid = "", n = 0, from, kind = "", cannotPost }, isSameEra) {
+export function admits(roles, row, isSameEra) {
+  const { mid = "", n = 0, from, kind = "", cannotPost } = row;
   if (roles?.refused?.includes(mid) || (cannotPost && needsRole(kind))) return false;
-  return !isSameEra || n <= (roles?.n ?? 0) || permits(roles, from, kind);
+  if (!isSameEra || n <= (roles?.n ?? 0)) return true;
+  // Below level 6, nodes accept a false claim.
+  return permits(roles, from, kind) && !(kind[0] === "." && claimsAdmin(row) && isNoAdmin(roles, from));
 }
 
 /** @param {Roles} roles @param {string} mid @returns {Roles} */

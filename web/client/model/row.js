@@ -1,6 +1,6 @@
 // Row: a message as the device stores it, its place in the store, and its order in a conversation.
 //
-// A *relation* is a silent message about another one, its *target*: an edit, a reaction, a vote or a pin.
+// A *relation* is a silent message about another one, its *target*: an edit, a reaction, a vote, a closing or a pin.
 
 import { fileOf } from "./file.js";
 import { TIMER } from "./timer.js";

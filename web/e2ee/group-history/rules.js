@@ -1,13 +1,16 @@
 // Rules for the history of a group: which messages an admin passes on, and which ones a new member accepts. No storage and no network.
 
 import {
+  CLOSE_POLL,
   LATE_FILE,
+  VOTE,
   changesText,
   editedFields,
   isEdit,
   isMid,
   isSilent,
   isValidEdit,
+  tallyOf,
   timeOf,
   timeText,
   withoutContentFields,
@@ -30,7 +33,7 @@ export const HISTORY_MAX = 64 * PART_LENGTH;
 /** Longest message with its notes. */
 const LINE_MAX = 200_000;
 /** Kinds of the silent messages that go with their target. */
-const NOTES = [".edit", LATE_FILE, ".reaction", ".vote", ".pin"];
+const NOTES = [".edit", LATE_FILE, ".reaction", VOTE, CLOSE_POLL, ".pin"];
 /** Time by which the clock of an admin can be ahead, in milliseconds. */
 const AHEAD_MAX = 60_000;
 
@@ -71,7 +74,11 @@ export function lineOf(row, notes, era) {
   };
   const message = !isSilent(row) && formOf(row);
   if (!message) return "";
-  const valid = notes.filter((note) => NOTES.includes(note.kind ?? "") && (!isEdit(note) || isValidEdit(note, row)));
+  const { closing, votes } = tallyOf(row, notes);
+  const counted = new Set([closing, ...votes]);
+  const isValid = (/** @type {Row} */ note) =>
+    note.kind === VOTE || note.kind === CLOSE_POLL ? counted.has(note) : !isEdit(note) || isValidEdit(note, row);
+  const valid = notes.filter((note) => NOTES.includes(note.kind ?? "") && isValid(note));
   const newest = [...new Map(valid.map((note) => [`${note.kind} ${note.from}`, note])).values()];
   const all = newest.flatMap((note) => formOf(note) ?? []);
   const edit = all.find(({ kind }) => kind === ".edit");
@@ -80,8 +87,10 @@ export function lineOf(row, notes, era) {
   if (shown.body !== message.body) delete shown.preview;
   // The receiver marks each message that has an edit.
   const kept = valid.some((note) => changesText(note, row)) ? all : all.filter((note) => note !== edit);
-  const line = JSON.stringify({ ...shown, ...(kept.length && { notes: kept }) });
-  return `${line.length > LINE_MAX ? JSON.stringify(shown) : line}\n`;
+  const lineWith = (/** @type {typeof kept} */ some) =>
+    JSON.stringify({ ...shown, ...(some.length && { notes: some }) });
+  const line = lineWith(kept);
+  return `${line.length > LINE_MAX ? lineWith(kept.filter(({ kind }) => kind === CLOSE_POLL)) : line}\n`;
 }
 
 /**

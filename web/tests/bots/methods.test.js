@@ -148,6 +148,11 @@ test("updates have the fields of Telegram, and no gone message is copied", { ski
   await call("sendPoll", { question: "When?", options: ["Now", "Later"] });
   await talk.vote(await shown(ann, ({ poll }) => poll), [1]);
   assert.deepEqual([(await next()).poll_answer.option_ids, (await next()).poll.total_voter_count], [[1], 1]);
+  await talk.closePoll(await shown(ann, ({ poll }) => poll));
+  assert.equal((await next()).poll.is_closed, true);
+  const stopped = await call("sendPoll", { question: "Where?", options: ["Here", "There"] });
+  await call("stopPoll", { message_id: stopped.message_id });
+  await shown(ann, ({ poll }) => poll?.closed?.by === "helper");
 
   assert.deepEqual(
     (await call("getChatAdministrators")).map(({ user }) => user.id),

@@ -17,6 +17,7 @@ const BUDGETS = {
   open: { styles: 800, layouts: 7, transactions: 8 },
   send: { styles: 90, layouts: 10, transactions: 16 },
   members: { styles: 800, layouts: 7 },
+  votes: { styles: 800, layouts: 7 },
   search: { styles: 500, layouts: 6 },
   receive: { styles: 60, layouts: 8, transactions: 11 },
 };
@@ -142,32 +143,53 @@ async function firstLogin(url, token, device) {
   socket.close();
 }
 
-browserTest("the info of a group of 1,000 and its search draw only the first members", async (visit) => {
-  const page = await visit.join("Ann");
-  const members = Array.from({ length: 999 }, (_, index) => `member${index}`);
-  const { token, device } = await page.locator("talk-list").evaluate(({ chat }) => chat.data.session);
-  const left = [...members];
-  const enter = async () => {
-    while (left.length) await firstLogin(visit.url, await tokenFor(visit.cluster, token, left.pop()), device);
-  };
-  await Promise.all(Array.from({ length: 32 }, enter));
-  await page.locator("talk-list").evaluate(async ({ chat }, users) => {
-    location.hash = (await chat.createGroup("Town", users)).conv;
-  }, members);
-  await page.locator("talk-view header").getByText("1,000 members").waitFor();
-  const rows = () => page.evaluate(() => document.querySelectorAll("member-list li").length);
+browserTest(
+  "the info of a group of 1,000, its search and the details of its poll draw only the first members",
+  async (visit) => {
+    const page = await visit.join("Ann");
+    const members = Array.from({ length: 999 }, (_, index) => `member${index}`);
+    const { token, device } = await page.locator("talk-list").evaluate(({ chat }) => chat.data.session);
+    const left = [...members];
+    const enter = async () => {
+      while (left.length) await firstLogin(visit.url, await tokenFor(visit.cluster, token, left.pop()), device);
+    };
+    await Promise.all(Array.from({ length: 32 }, enter));
+    await page.locator("talk-list").evaluate(async ({ chat }, users) => {
+      location.hash = (await chat.createGroup("Town", users)).conv;
+    }, members);
+    await page.locator("talk-view header").getByText("1,000 members").waitFor();
+    const rows = () => page.evaluate(() => document.querySelectorAll("member-list li").length);
 
-  await assertBudget("members", async (earlier) => {
-    if (earlier) await page.getByRole("button", { name: "Close" }).click();
-    return countsOf(page, async () => {
-      await page.evaluate(() => document.querySelector("talk-view .identity").click());
-      await becomes(rows, 31);
+    await assertBudget("members", async (earlier) => {
+      if (earlier) await page.getByRole("button", { name: "Close" }).click();
+      return countsOf(page, async () => {
+        await page.evaluate(() => document.querySelector("talk-view .identity").click());
+        await becomes(rows, 31);
+      });
     });
-  });
-  const search = page.getByRole("searchbox", { name: "Search members" });
-  await assertBudget("search", async (earlier) => {
-    await search.fill("member9");
-    await becomes(rows, 31);
-    return countsOf(page, () => page.keyboard.type(`${earlier}`).then(() => becomes(rows, (count) => count < 31)));
-  });
-});
+    const search = page.getByRole("searchbox", { name: "Search members" });
+    await assertBudget("search", async (earlier) => {
+      await search.fill("member9");
+      await becomes(rows, 31);
+      return countsOf(page, () => page.keyboard.type(`${earlier}`).then(() => becomes(rows, (count) => count < 31)));
+    });
+
+    await page.getByRole("button", { name: "Close" }).click();
+    await page.locator("talk-list").evaluate(({ chat }) => chat.talk(location.hash.slice(1)).poll("Who comes?", ["I"]));
+    await lastRow(page).getByRole("img", { name: "Sent" }).waitFor();
+    await page.getByRole("group", { name: "Who comes?" }).getByRole("button").click();
+    await page.getByRole("button", { name: "View votes" }).waitFor();
+    const lists = () => page.evaluate(() => document.querySelectorAll("message-info-sheet ul").length);
+    await assertBudget("votes", async (earlier) => {
+      if (earlier) await page.getByRole("button", { name: "Close" }).click();
+      return countsOf(page, async () => {
+        await page.evaluate(() => document.querySelector(".view-votes").click());
+        await becomes(lists, 3);
+      });
+    });
+    const absent = page.getByRole("list", { name: "Not voted" });
+    await page.getByRole("heading", { name: "Not voted · 999" }).waitFor();
+    await absent.getByRole("button", { name: "Show more people" }).click();
+    await becomes(() => absent.getByRole("listitem").count(), 125);
+  },
+);

@@ -32,7 +32,11 @@ async function showPeople(ann, talk) {
   await ann.getByRole("button", { name: "Later 1" }).locator(".avatar").waitFor();
   await click(ann, "View votes");
   await list(ann, "Later").getByText("Bob").waitFor();
+  await becomes(() => list(ann, "Not voted").getByRole("listitem").locator("b").allTextContents(), ["You"]);
   await checkAndClose(ann, "votes");
+  await talk.closePoll(talk.messages.value.at(-1));
+  await row(ann, "When?").getByText("Poll closed").waitFor();
+  await ann.getByRole("button", { name: "Now", disabled: true }).waitFor();
 }
 
 async function pinAndForward(ann, talk) {

@@ -1,4 +1,4 @@
-// Browser test of the picture that shows the first page of a PDF file.
+// Browser test of PDF files: the picture of the first page, and the choice between the viewer and a download.
 
 import assert from "node:assert/strict";
 import { buffer as readAll } from "node:stream/consumers";
@@ -56,4 +56,36 @@ browserTest("a PDF file arrives unchanged, with its first page if the sender can
   await assertAbsent(bob.locator(".file-page").nth(1));
   assert.doesNotMatch(workersOfBob.join(), /pdf/);
   await checkAccessibility(bob, "first page of a PDF file");
+
+  // The headless shell has no viewer, so the page records the tabs that it would open.
+  const pretend = (facts) => {
+    for (const [name, value] of Object.entries(facts))
+      Object.defineProperty(navigator, name, { value, configurable: true });
+    const { createObjectURL } = URL;
+    const types = new Map();
+    URL.createObjectURL = (blob) => {
+      const address = createObjectURL(blob);
+      types.set(address, blob.type);
+      return address;
+    };
+    window.tabs = [];
+    window.open = (address, _target, features) => window.tabs.push([types.get(address), features]);
+  };
+  const assertSaved = async (name) => {
+    const download = bob.waitForEvent("download");
+    await rowOf(name).getByRole("button", { name }).click();
+    assert.equal((await download).suggestedFilename(), name);
+  };
+  for (const facts of [{ pdfViewerEnabled: false }, { pdfViewerEnabled: true, vendor: "Apple Computer, Inc." }]) {
+    await bob.evaluate(pretend, facts);
+    await assertSaved("Menu.PDF");
+  }
+  await bob.evaluate(pretend, { vendor: "", userActivation: { isActive: true } });
+  const send = ({ chat }, [name, type, text]) =>
+    chat.talk(location.hash.slice(1)).sendFile(new File([text], name, { type }));
+  await ann.locator("talk-list").evaluate(send, ["page.pdf", "application/pdf", "<h1>%PDF-1.7</h1>"]);
+  await ann.locator("talk-list").evaluate(send, ["both.pdf", "text/html", "%PDF-1.7 <h1>Hi</h1>"]);
+  await assertSaved("page.pdf");
+  await rowOf("both.pdf").getByRole("button", { name: "both.pdf" }).click();
+  await becomes(() => bob.evaluate(() => window.tabs), [["application/pdf", "noopener,noreferrer"]]);
 });

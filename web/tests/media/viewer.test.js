@@ -1,4 +1,4 @@
-// Browser test of the viewer under a finger.
+// Browser test of the viewer under a finger, and of a copied photo.
 
 import assert from "node:assert/strict";
 import { photo } from "../support/attachments.js";
@@ -45,4 +45,16 @@ browserTest("a swipe slides the neighbour in, even from a video, whose controls 
   // A screen reader cannot swipe.
   await viewer.getByRole("button", { name: "Previous" }).press("Enter");
   await becomes(async () => (await boxOf(video)).x, 0);
+
+  await ann.keyboard.press("Escape");
+  await ann.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await messages(ann).getByRole("button", { name: "Open photo: red.jpg" }).click({ button: "right" });
+  await ann.getByRole("menuitem", { name: "Copy", exact: true }).click();
+  await ann.getByText("Copied").waitFor();
+  const copied = await ann.evaluate(async () => {
+    const [item] = await navigator.clipboard.read();
+    const { width, height } = await createImageBitmap(await item.getType("image/png"));
+    return [width, height];
+  });
+  assert.deepEqual(copied, [400, 300]);
 });

@@ -30,10 +30,10 @@ export const poll = {
   isWithheld: false,
   export: (message) => ({ poll: message.poll && { ...message.poll, unnamed: unnamedVotesOf(message) } }),
   import(fields) {
-    const { question, many, options } = Object(fields.poll);
+    const { question, many, options, closed } = Object(fields.poll);
     if (!Array.isArray(options) || !options.length) return undefined;
     const unnamed = unnamedVotes(readUnnamed(fields.poll.unnamed));
     const read = { question: textOf(question), many: many === true, options: options.map(optionOf) };
-    return { text: "", poll: { ...read, ...(unnamed && { unnamed }) } };
+    return { text: "", poll: { ...read, ...(unnamed && { unnamed }), ...(closed && { closed: true }) } };
   },
 };
