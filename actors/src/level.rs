@@ -106,6 +106,7 @@
 //! Admins can keep timers, pins and calls for themselves, and a group's link can end and create accounts
 //! (`features/groups/access.rs`, `features/groups/link_terms.rs`). Both changes are entries.
 //! Receipts name the messages from before all other members (`features/groups/receipts.rs`).
+//! Mentions and replies can pass a mute (`features/settings/mutes.rs`, `features/own_messages.rs`).
 //!
 //! # Adding a level
 //!

@@ -49,6 +49,7 @@ const FEATURES: [(u8, &[&str]); 5] = [
             "notices of missed erasures and group changes",
             "group links for new accounts",
             "calls, pins and timers for admins only",
+            "notifications of mentions in muted groups",
         ],
     ),
 ];

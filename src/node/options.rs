@@ -90,6 +90,7 @@ pub(super) fn of(
 pub(super) fn extra(config: &config::Settings) -> chat::ExtraOptions {
     let mut extra = chat::ExtraOptions::default();
     extra.pushes_promptly = config.pushes_promptly();
+    extra.mention_reader = Some(crate::push::mentions);
     extra
 }
 

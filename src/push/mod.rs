@@ -13,6 +13,7 @@
 //! operator's service gets plain `http`: a proxy on this machine can forward the requests by `https`.
 
 mod dispatcher;
+mod mentions;
 mod pool;
 mod resolver;
 mod rules;
@@ -32,6 +33,7 @@ use actors::shard::leader::{Notice, Services};
 
 use dispatcher::Target;
 
+pub(crate) use mentions::mentions;
 pub use subscription::BadSubscription;
 pub use web::{EndedSubscription, NoWebPush, TestResult, WebPush, WebSettings};
 pub use webhook::BadAddress;

@@ -1,15 +1,16 @@
 //! Push: muted conversations, and test notifications for browsers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use actors::ids::Timestamp;
-use actors::packet::Mute;
+use actors::ids::{Conversation, GroupId, Timestamp};
+use actors::message::Refusal;
+use actors::packet::{Mute, MuteExceptMentions};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
-use axum::http::Request;
-use axum::response::Response;
+use axum::http::{Request, StatusCode};
+use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -31,6 +32,11 @@ struct UpdateMutesRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Object)]
     until: Option<&'a RawValue>,
+    /// Groups among `until` whose mute lets mentions and replies through. Without this list, a mute
+    /// with an unchanged end keeps that exception, and any other has none.
+    #[serde(borrow)]
+    #[schema(value_type = Option<Vec<String>>)]
+    except_mentions: Option<&'a RawValue>,
 }
 
 /// Browser that gets a test notification.
@@ -75,17 +81,42 @@ pub(super) async fn mute(
     request: Request<Body>,
 ) -> Result<Response, Problem> {
     let (bytes, _permit) = rest.body(request).await?;
-    let UpdateMutesRequest { until } = input::object(&bytes)?;
+    let UpdateMutesRequest { until, except_mentions } = input::object(&bytes)?;
     let must = "must be an object with 1 to 100 conversations and their times in milliseconds";
-    let changes = until
+    let mutes: Vec<_> = until
         .and_then(|raw| serde_json::from_str::<BTreeMap<String, u64>>(raw.get()).ok())
         .filter(|changes| (1..=CHANGES_MAX).contains(&changes.len()))
         .ok_or_else(|| Problem::field("until", must))?
         .into_iter()
         .map(|(conv, ms)| Ok((input::name("until", names::conversation(&conv))?, Timestamp(ms))))
         .collect::<Result<_, Problem>>()?;
+    let groups = except_mentions.map(|list| groups_among(list, &mutes)).transpose()?;
     rest.rate_limits.mute(&user)?;
-    people::change(&rest, &user, Mute { mutes: changes }).await
+    if let Some(groups) = groups {
+        match rest.accounts.ask(&user, MuteExceptMentions { mutes: mutes.clone(), groups }).await {
+            Ok(()) => return Ok(StatusCode::NO_CONTENT.into_response()),
+            // Until the level rises, the mute holds without its exception.
+            Err(Refusal::Upgrading) => {}
+            Err(refusal) => return Err(refusal.into()),
+        }
+    }
+    people::change(&rest, &user, Mute { mutes }).await
+}
+
+/// Reads `except_mentions`.
+fn groups_among(
+    list: &RawValue,
+    mutes: &[(Conversation, Timestamp)],
+) -> Result<Vec<GroupId>, Problem> {
+    let group = |name: &String| match names::conversation(name).ok()? {
+        conv if mutes.iter().all(|(muted, _)| *muted != conv) => None,
+        Conversation::Group(group) => Some(group),
+        Conversation::User(_) => None,
+    };
+    let names = serde_json::from_str::<BTreeSet<String>>(list.get()).ok();
+    names.and_then(|names| names.iter().map(group).collect()).ok_or_else(|| {
+        Problem::field("except_mentions", "must be a list of groups that are in `until`")
+    })
 }
 
 /// Sends a test notification to a browser.

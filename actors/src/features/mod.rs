@@ -17,6 +17,7 @@ pub(crate) mod groups;
 pub mod keys;
 pub(crate) mod logins;
 mod now;
+pub(crate) mod own_messages;
 pub(crate) mod password;
 pub(crate) mod push;
 pub mod reports;
@@ -134,6 +135,7 @@ features! {
     dormant: LazyBox<devices::dormant::Dormant>,
     last_renewal: rollback::LastRenewal,
     forks: LazyBox<forks::Forks>,
+    own_messages: LazyBox<own_messages::OwnMessages>,
 }
 
 /// Part at the end of a mailbox's stored head.
@@ -179,6 +181,8 @@ const PARTS: &[Part] = &[
     part!(dormant),
     part!(last_renewal),
     part!(forks),
+    part!(settings.mention_exceptions),
+    part!(own_messages),
 ];
 
 impl Features {

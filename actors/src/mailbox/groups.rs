@@ -48,6 +48,7 @@ impl Mailbox {
                 match cid.filter(|_| *from == self.features.owner) {
                     Some(cid) => {
                         known.receive_own(*seq);
+                        self.features.record_own_message(*mid, &content.kind, now.level);
                         let conv = Conversation::Group(group.clone());
                         let (mid, seq, at, cid, device) =
                             (*mid, *seq, *at, cid.clone(), device.clone());

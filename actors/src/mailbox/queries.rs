@@ -4,7 +4,7 @@ use super::cids::Cids;
 use super::log::Log;
 use super::rules::Mailbox;
 use super::shares::Shares;
-use crate::ids::{Conversation, Epoch, MessageId, Number, Seq};
+use crate::ids::{Conversation, Epoch, GroupId, MessageId, Number, Seq, Timestamp};
 use crate::message::{Accepted, Send};
 use crate::mutant::{Mutant, is_planted};
 
@@ -43,6 +43,21 @@ impl Mailbox {
     #[must_use]
     pub fn has_accepted(&self, mid: MessageId) -> bool {
         self.ledger.of(mid).is_some()
+    }
+
+    /// Returns whether a message is one of the owner's newest in groups.
+    pub(crate) fn has_lately_written(&self, mid: MessageId) -> bool {
+        self.features.own_messages.contains(mid)
+    }
+
+    /// Returns the end of a group's mute, if mentions and replies pass it. Otherwise 0.
+    pub(crate) fn mentions_excepted_until(&self, group: &GroupId) -> Timestamp {
+        self.features.mentions_excepted_until(group)
+    }
+
+    /// Returns whether mentions and replies may pass one of the owner's mutes.
+    pub(crate) fn excepts_any_mentions(&self) -> bool {
+        !self.features.settings.mention_exceptions.is_empty()
     }
 
     /// Returns whether a message was erased.

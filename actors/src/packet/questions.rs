@@ -50,7 +50,9 @@ questions! {
         (people::Call::Describe(profile)) => settings::SetProfile { profile } -> Profile,
         (people::Call::Privacy(update)) => settings::SetPrivacy { update },
         (people::Call::Accept(user)) => contacts::AcceptContact { user },
-        (people::Call::Mute(mutes)) => settings::Mute { mutes };
+        (people::Call::Mute(mutes)) => settings::Mute { mutes },
+        (people::Call::MuteExceptMentions { mutes, groups })
+            => settings::MuteExceptMentions { mutes, groups };
     Blocked: {} => settings::ListBlocked {} -> Blocked;
     Settings: {} => settings::GetSettings {};
     Profile { by: UserId }: { by } => settings::GetProfile { by } -> Profile;

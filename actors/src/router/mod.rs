@@ -30,7 +30,7 @@ mod session_events;
 mod signals;
 mod user_list;
 
-pub use extra_options::ExtraOptions;
+pub use extra_options::{ExtraOptions, MentionReader};
 pub use heartbeats::Peer;
 pub use new_members::{Addition, NotAdded};
 pub use node_admission::Introduction;

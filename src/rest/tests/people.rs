@@ -147,6 +147,21 @@ async fn a_profile_update_changes_only_the_given_fields() {
 }
 
 #[tokio::test]
+async fn only_muted_groups_can_have_an_exception_for_mentions() {
+    let stage = stage();
+    let mute = async |except: Value| {
+        let body = json!({"until": {"g:club": 1, "u:bob": 1}, "except_mentions": except});
+        call(&stage, Method::PATCH, "/v1/push/mutes", body).await
+    };
+    for good in [json!(["g:club"]), json!([]), Value::Null] {
+        assert_eq!(mute(good).await.status, 204);
+    }
+    for bad in [json!(["g:team"]), json!(["u:bob"]), json!("g:club"), json!([1])] {
+        mute(bad).await.refuses(400, "bad_request", "groups that are in `until`");
+    }
+}
+
+#[tokio::test]
 async fn mutes_are_limited_in_number_and_rate() {
     let stage = stage();
     let mute = async |users: std::ops::Range<u32>| {

@@ -224,6 +224,42 @@ async fn a_browser_without_a_page_gets_encrypted_notifications() {
 }
 
 #[tokio::test]
+async fn mentions_and_replies_pass_a_mute_that_excepts_them() {
+    let (service, browser) = (Service::start(), Browser::new());
+    let hosts = format!("web_hosts = [\"{}\"]", service.address);
+    let cluster = Cluster::with(ROOKERY, 1, &format!("[push]\nweb = true\n{hosts}")).await;
+    let (ann, bob, url) = (cluster.user("ann").await, cluster.user("bob").await, cluster.url("a"));
+    let mut b = Socket::login(&url, &bob.token, "desktop").await;
+    let made = json!({"title": "Club", "members": [ann.name], "cid": "club"});
+    let group = b.request("group.create", made).await.unwrap()["group"].clone();
+    let conv = format!("g:{}", group.as_str().unwrap());
+    let question = b.send(&conv, "question", "Who has the key?").await["mid"].clone();
+    b.leave().await;
+    visit(&url, &bob, Some(&browser.subscription(&format!("{}/bob", service.address)))).await;
+    let mutes = format!("{url}/v1/push/mutes");
+    let until = json!({&conv: 1_u64 << 52});
+    // The second request is that of a released tab.
+    for body in [json!({"until": until, "except_mentions": [conv]}), json!({"until": until})] {
+        let reply = web::call(Method::PATCH, &mutes, Some(&bob.token), Some(&body)).await;
+        assert_eq!(reply.unwrap().status, 204);
+    }
+
+    let mut a = Socket::login(&url, &ann.token, "phone").await;
+    let mut write = async |cid: &str, field: &str, value: Value| {
+        let d = json!({"to": conv, "cid": cid, "kind": "text", "body": "Hi", field: value});
+        a.request("send", d).await.unwrap();
+    };
+    let unread =
+        async |seen| browser.open(&service.next("/bob", seen).await.body)["unread"].clone();
+    write("m1", "client", json!({"mentions": ["a", "b", "c", "d", "e", bob.name]})).await;
+    write("m2", "client", json!({"mentions": [bob.name]})).await;
+    assert_eq!(unread(0).await, 2);
+    write("m3", "client", json!({})).await;
+    write("m4", "reply_to", question).await;
+    assert_eq!(unread(1).await, 4);
+}
+
+#[tokio::test]
 async fn a_muted_conversation_causes_no_push_and_a_test_causes_one() {
     let (service, browser) = (Service::start(), Browser::new());
     let hosts = format!("web_hosts = [\"{}\"]", service.address);

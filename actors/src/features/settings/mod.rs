@@ -27,7 +27,7 @@ use super::change::Change;
 use super::{Applied, Events, Feature, Features, Now};
 use crate::directory::AccountSummary;
 use crate::features::request::{propose, propose_then, reply, requests};
-use crate::ids::{Conversation, Timestamp, UserId};
+use crate::ids::{Conversation, GroupId, Timestamp, UserId};
 use crate::lazy_box::Empty;
 use crate::message::people::{
     AccountPart, Audience, BLOCKED_MAX, Call, Permitted, Profile, ProfileSummary, Settings,
@@ -36,7 +36,7 @@ use crate::message::people::{
 use crate::message::{EntryKind, Refusal};
 use privacy::Options;
 
-pub(crate) use mutes::Mutes;
+pub(crate) use mutes::{MentionExceptions, Mutes};
 
 requests! {
     /// Lists the blocked users, in alphabetical order.
@@ -74,10 +74,21 @@ requests! {
     /// Stops Web Push about conversations until these times. The time 0 ends a mute.
     Mute { mutes: Vec<(Conversation, Timestamp)> } -> (), to User, level privacy::LEVEL, |view| {
         // Pages repeat their mutes at each start.
-        let has = |all: &Features| mutes.iter().all(|(conv, end)| all.muted_until(conv) == *end);
-        match view.features.is_some_and(has) {
+        match view.features.is_some_and(|all| all.has_mutes(&mutes)) {
             true => reply(()),
             false => propose(Change::People(Call::Mute(mutes))),
+        }
+    };
+
+    /// Like `Mute`. Mentions and replies pass the mutes of `groups`, but not the other given ones.
+    MuteExceptMentions { mutes: Vec<(Conversation, Timestamp)>, groups: Vec<GroupId> } -> (),
+        to User, level self::mutes::EXCEPTIONS_LEVEL, |view| {
+        let has = |all: &Features| {
+            all.has_mutes(&mutes) && all.settings.mention_exceptions.are(&mutes, &groups)
+        };
+        match view.features.is_some_and(has) {
+            true => reply(()),
+            false => propose(Change::People(Call::MuteExceptMentions { mutes, groups })),
         }
     };
 
@@ -97,6 +108,9 @@ pub(crate) struct UserSettings {
     /// Stored separately, too.
     #[serde(skip)]
     pub(crate) mutes: Mutes,
+    /// Stored separately, too.
+    #[serde(skip)]
+    pub(crate) mention_exceptions: MentionExceptions,
 }
 
 impl Empty for UserSettings {
@@ -106,6 +120,7 @@ impl Empty for UserSettings {
         profile: Profile { name: None, about: None, avatar: None },
         options: Options { group_add: Permitted::Everyone, hides_reading: false },
         mutes: Mutes::NONE,
+        mention_exceptions: MentionExceptions::NONE,
     };
 
     fn is_unused(&self) -> bool {
@@ -146,7 +161,11 @@ impl UserSettings {
                 self.update(new, events);
             }
             Call::Privacy(new) => self.update(new, events),
-            Call::Mute(changes) => self.mutes = std::mem::take(&mut self.mutes).with(changes)?,
+            Call::Mute(changes) => self.mute(changes)?,
+            Call::MuteExceptMentions { mutes, groups } => {
+                self.mention_exceptions.set(&mutes, &groups);
+                self.mute(mutes)?;
+            }
             Call::Describe(profile) => {
                 let before = self.profile.clone();
                 self.profile.update(profile);
@@ -155,6 +174,12 @@ impl UserSettings {
                 }
             }
         }
+        Ok(())
+    }
+
+    fn mute(&mut self, changes: Vec<(Conversation, Timestamp)>) -> Result<(), Refusal> {
+        self.mutes = std::mem::take(&mut self.mutes).with(changes)?;
+        self.mention_exceptions.keep_those_of(&self.mutes);
         Ok(())
     }
 
@@ -305,7 +330,8 @@ impl Feature for UserSettings {
 
     fn weight(&self) -> usize {
         const NAME: usize = 48;
-        size_of::<Self>() + self.blocked.len() * NAME + self.profile.weight() + self.mutes.weight()
+        let mutes = self.mutes.weight() + self.mention_exceptions.weight();
+        size_of::<Self>() + self.blocked.len() * NAME + self.profile.weight() + mutes
     }
 }
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::privacy;
-use crate::ids::{Conversation, Timestamp, UserId};
+use super::{mutes, privacy};
+use crate::ids::{Conversation, GroupId, Timestamp, UserId};
 
 /// Maximum number of users that a user may block.
 pub const BLOCKED_MAX: usize = 1_000;
@@ -36,6 +36,13 @@ pub enum Call {
     Accept(UserId),
     /// Stop Web Push about conversations until these times. The time 0 ends a mute. Since level 3.
     Mute(Vec<(Conversation, Timestamp)>),
+    /// Like `Mute`, and choose the mutes that mentions and replies pass. Since level 6.
+    MuteExceptMentions {
+        /// Ends of the mutes.
+        mutes: Vec<(Conversation, Timestamp)>,
+        /// Groups among `mutes` with this exception. The other ones lose it.
+        groups: Vec<GroupId>,
+    },
 }
 
 impl Call {
@@ -45,6 +52,9 @@ impl Call {
         match self {
             Self::Describe(profile) => profile.weight(),
             Self::Mute(mutes) => size_of_val(mutes.as_slice()),
+            Self::MuteExceptMentions { mutes, groups } => {
+                size_of_val(mutes.as_slice()) + size_of_val(groups.as_slice())
+            }
             Self::Block(_)
             | Self::Unblock(_)
             | Self::LastSeen(_)
@@ -59,6 +69,7 @@ impl Call {
         match self {
             Self::Block(_) | Self::Unblock(_) | Self::LastSeen(_) | Self::Describe(_) => 1,
             Self::Privacy(_) | Self::Accept(_) | Self::Mute(_) => privacy::LEVEL,
+            Self::MuteExceptMentions { .. } => mutes::EXCEPTIONS_LEVEL,
         }
     }
 }

@@ -6,14 +6,17 @@
 //!           growing pauses. Notifications are never early, and late by at most an eighth of that
 //!           time plus one tick, unless `block_filter` must fetch messages. Urgent messages do not
 //!           wait (`urgent`), nor do calls (`rings`). Browsers hear of newer messages without these
-//!           pauses, and before the configured time if nobody is present (`prompt`).
+//!           pauses, and before the configured time if nobody is present (`prompt`). Mentions
+//!           and replies can pass a mute (`mentions`).
 //! Never     names a sender, contains message text, or reports a blocked user (`block_filter`).
 //! Fails by  forgetting. The next leader checks the users with unacknowledged messages. A repeated
 //!           notification has the same entry number.
 
 mod block_filter;
+mod mentions;
 mod notices;
 mod prompt;
+mod rate_limiter;
 mod rings;
 mod shown;
 mod urgent;
@@ -28,6 +31,7 @@ use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{DeviceInfo, Entry, EntryKind};
 use crate::packet::Fetch;
+use crate::router::MentionReader;
 use crate::router::group_message_cache::{GroupMessageCache, MessageRange};
 use crate::shard::state::{PUSH_LOOK_BACK as LOOK_BACK, State};
 
@@ -131,10 +135,11 @@ pub(super) struct PushScheduler {
     /// Pending checks for prompt notifications. `None` if browsers wait for `after`, too.
     prompt: Option<prompt::PromptChecks>,
     shown: shown::Shown,
-    urgent: urgent::UrgentLimiter,
+    urgent: rate_limiter::RateLimiter,
     unconfirmed: rings::Unconfirmed,
     waits: block_filter::Waits,
     senders: block_filter::Senders,
+    mentions: mentions::Mentions,
 }
 
 impl PushScheduler {
@@ -170,8 +175,20 @@ impl PushScheduler {
         wakes
     }
 
-    /// Shows new entries to the block filter while they are in memory, and schedules their prompt
-    /// notifications.
+    /// Notes the senders and the mentions in the entries of a span that are in memory.
+    fn examine(
+        &mut self,
+        user: &UserId,
+        mailbox: &Mailbox,
+        cache: &GroupMessageCache,
+        span: Span,
+        now: Duration,
+    ) {
+        self.senders.note(user, mailbox, cache, span, now);
+        self.mentions.note(user, mailbox, cache, span, now);
+    }
+
+    /// Examines new entries while they are in memory, and schedules their prompt notifications.
     pub(super) fn note_entries(
         &mut self,
         state: &State,
@@ -185,7 +202,7 @@ impl PushScheduler {
             && let Some(mailbox) = state.mailbox(user)
         {
             let span = Span { after: Number(first.n.0 - 1), last: last.last() };
-            self.senders.note(user, mailbox, cache, span, now);
+            self.examine(user, mailbox, cache, span, now);
             if let Some(checks) = &mut self.prompt
                 && mailbox.has_subscriptions()
                 && let Some(newest) = entries.iter().rfind(|entry| can_notify(entry))
@@ -289,7 +306,7 @@ impl PushScheduler {
         now: Duration,
     ) -> Vec<Notice> {
         let mut notices = Vec::new();
-        self.senders.note(user, mailbox, cache, span, now);
+        self.examine(user, mailbox, cache, span, now);
         for device in cursors.reachable(user, mailbox) {
             let acked = device.acked;
             let open = Span { after: span.after.max(acked), ..span };
@@ -332,6 +349,7 @@ impl PushScheduler {
                 notices.push(notice);
             }
         }
+        self.mentions.let_through(mailbox, span.last, &mut notices);
         notices
     }
 
@@ -396,6 +414,7 @@ impl PushScheduler {
             self.shown.forget(now.saturating_sub(FORGOTTEN_AFTER));
             let kept_for = self.after.unwrap_or_default() + LONGEST_PAUSE * (REMINDERS_MAX + 2);
             self.senders.forget(now.saturating_sub(kept_for));
+            self.mentions.forget(kept_for, now);
             self.waits.forget(now.saturating_sub(FORGOTTEN_AFTER));
         }
     }
@@ -407,6 +426,11 @@ impl ShardLeader {
     pub fn with_push(mut self, push_after: Option<Duration>) -> Self {
         self.push = PushScheduler::new(push_after);
         self
+    }
+
+    /// Lets mentions pass the mutes that except them. Must follow `with_push`.
+    pub(crate) const fn set_mention_reader(&mut self, reader: Option<MentionReader>) {
+        self.push.mentions.reader = reader;
     }
 }
 

@@ -273,6 +273,7 @@ impl WorkerCore {
             hosted.leader =
                 leader.with_push(push_after).sharing(self.router.group_messages().clone());
             hosted.leader.set_prompt_push(self.router.options().pushes_promptly);
+            hosted.leader.set_mention_reader(self.router.options().mention_reader);
             self.announce = true;
         }
         self.router.serves(shard, new.term, new.serves);

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Span;
+use super::mentions::awaits_mentions;
 use crate::ids::{Conversation, GroupId, Number, UserId};
 use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
@@ -41,7 +42,8 @@ impl Waits {
         span: Span,
         now: Duration,
     ) -> Vec<MessageRange> {
-        if !mailbox.blocks_anybody() || span.after >= span.last || self.0.len() >= WAITS_MAX {
+        let reads_messages = mailbox.blocks_anybody() || awaits_mentions(mailbox, span);
+        if !reads_messages || span.after >= span.last || self.0.len() >= WAITS_MAX {
             return Vec::new();
         }
         let mut entries = read(mailbox, cache, span.after, span.last);
@@ -132,7 +134,12 @@ impl Senders {
 }
 
 /// Returns the newest entries after `after` up to `last` that are in memory.
-fn read(mailbox: &Mailbox, cache: &GroupMessageCache, after: Number, last: Number) -> Vec<Entry> {
+pub(super) fn read(
+    mailbox: &Mailbox,
+    cache: &GroupMessageCache,
+    after: Number,
+    last: Number,
+) -> Vec<Entry> {
     let on_disk = mailbox.log().warm_from().0.saturating_sub(1);
     let after = after.0.max(on_disk).max(last.0.saturating_sub(EXAMINED_MAX));
     let count = usize::try_from(last.0.saturating_sub(after)).unwrap_or_default();
@@ -143,7 +150,10 @@ fn read(mailbox: &Mailbox, cache: &GroupMessageCache, after: Number, last: Numbe
 }
 
 /// Returns group and sender of a group message that may cause a notification.
-fn passing<'a>(mailbox: &Mailbox, entry: &'a Entry) -> Option<(&'a GroupId, &'a UserId)> {
+pub(super) fn passing<'a>(
+    mailbox: &Mailbox,
+    entry: &'a Entry,
+) -> Option<(&'a GroupId, &'a UserId)> {
     let EntryKind::GroupMessage { group, from, .. } = &entry.what else { return None };
     (!entry.what.is_silent() && !mailbox.blocks(from)).then_some((group, from))
 }

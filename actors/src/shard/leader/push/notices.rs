@@ -33,7 +33,7 @@ pub struct Notice {
     pub acked: Number,
     /// Push subscription of the device, if it is a browser that has one.
     pub subscription: Option<Box<str>>,
-    /// End of the user's mute of the conversation, or 0.
+    /// End of the user's mute of the conversation. 0 without one, or if the message passes it.
     pub muted_until: Timestamp,
     /// Push services that the notification is for.
     pub services: Services,

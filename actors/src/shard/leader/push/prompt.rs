@@ -96,7 +96,7 @@ impl PushScheduler {
         if connected.iter().any(|session| check.is_held_back(session, devices)) {
             return notices;
         }
-        self.senders.note(user, mailbox, cache, *span, now);
+        self.examine(user, mailbox, cache, *span, now);
         for device in devices.iter().filter(|it| mailbox.subscription(&it.device).is_some()) {
             if *age == Age::Fresh && connected.iter().any(|(id, _)| *id == device.device) {
                 continue;
@@ -115,6 +115,7 @@ impl PushScheduler {
                 }
             }
         }
+        self.mentions.let_through(mailbox, span.last, &mut notices);
         notices
     }
 

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use super::urgent::URGENT;
 use super::{ANSWER_WITHIN, Notice, PushScheduler, notice};
 use crate::ids::{Conversation, DeviceId, Timestamp, UserId};
 use crate::mailbox::rules::Mailbox;
@@ -99,7 +100,8 @@ impl PushScheduler {
         if self.after.is_none() || devices.is_empty() {
             return;
         }
-        ring.is_admitted = ring.is_admitted || self.urgent.admit(&ring.user, &ring.from, now);
+        ring.is_admitted =
+            ring.is_admitted || self.urgent.admit(&URGENT, &ring.user, &ring.from, now);
         if !ring.is_admitted {
             return out.push(Output::UrgentRefused);
         }

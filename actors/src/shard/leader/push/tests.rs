@@ -2,6 +2,7 @@
 
 mod device_states;
 mod dormant;
+mod mentions;
 
 use std::sync::Arc;
 
@@ -111,7 +112,7 @@ impl Bench {
             let Effect::Logged(entry) = effect else { continue };
             self.push.logged(&user("bob"), &entry, self.now);
             let span = Span { after: Number(entry.n.0 - 1), last: entry.last() };
-            self.push.senders.note(&user("bob"), &self.mailbox, &self.cache, span, self.now);
+            self.push.examine(&user("bob"), &self.mailbox, &self.cache, span, self.now);
         }
     }
 
