@@ -41,7 +41,7 @@ export { notify } from "./seal.js";
 export { asciiDigits, fold, hasAll, search, wordsOf } from "./search.js";
 export { claimsOf, withLabel } from "./sign-in.js";
 export { withLock } from "./storage/web-lock.js";
-export { isQuiet, totalUnread } from "./views/conversation-list.js";
+export { exceptionOf, isQuiet, totalUnread } from "./views/conversation-list.js";
 export { findMessages, firstMessageFrom } from "./views/query.js";
 
 /** @typedef {import("./chat.js").Client} Client */

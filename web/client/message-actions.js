@@ -70,11 +70,14 @@ export async function setStarred(talk, { mid }, on) {
   await setState(talk, { starred: on && mid ? [...starred, mid] : starred });
 }
 
-/** @param {Talk} talk @param {Partial<Pick<Conversation, "mutedUntil" | "pinned" | "archived" | "markedUnread">> & { timer?: Timer }} state */
-export async function changeSettings(talk, { mutedUntil, markedUnread, ...state }) {
+/** @param {Talk} talk @param {Partial<Pick<Conversation, "mutedUntil" | "mutedExcept" | "pinned" | "archived" | "markedUnread">> & { timer?: Timer }} state */
+export async function changeSettings(talk, { mutedUntil, mutedExcept, markedUnread, ...state }) {
+  const isNewMute = (mutedUntil ?? 0) > Date.now() && (talk.state.muted_until ?? 0) <= Date.now();
+  const except = talk.conv[0] === "g" && (mutedExcept ?? (isNewMute && "mentions"));
   await setState(talk, {
     ...state,
     ...(mutedUntil !== undefined && { muted_until: mutedUntil }),
+    ...(except && { muted_except: except }),
     ...(markedUnread !== undefined && { unread: markedUnread }),
   });
 }

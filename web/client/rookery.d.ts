@@ -196,6 +196,7 @@ export interface Chat {
    * `message`: a message arrived that the user is not looking at. Only one tab of a browser gets this event, to make a
    * sound or a notification. Messages that arrived long before cause no event, and neither do muted conversations,
    * unless the message concerns the user: it mentions the user, or replies to the user's message in a group.
+   * A mute with `mutedExcept: "nothing"` stops those, too.
    */
   on(event: "message", listener: (message: Message, talk: Talk) => void): () => void;
   /**
@@ -281,6 +282,8 @@ export interface Conversation {
   readonly draft: string;
   /** End of the muting in milliseconds since 1970; 0 if not muted. */
   readonly mutedUntil: number;
+  /** Messages that notify in spite of a group's mute. Without it, mentions and replies notify, but cause no push. */
+  readonly mutedExcept?: MuteException;
   readonly pinned: boolean;
   readonly archived: boolean;
   /** Set by `Talk.set`, which also removes it. Has no effect on `unread` or on read receipts. */
@@ -288,6 +291,9 @@ export interface Conversation {
   /** Set for a message request, until any device accepts or answers it. A request has no `avatar`. Needs `ChatOptions.requests`. */
   readonly request?: boolean;
 }
+
+/** `mentions`: mentions of the user and replies to the user's messages, also by a push. More values can follow. */
+export type MuteException = "mentions" | "nothing" | (string & {});
 
 /** Pinned message, and the user who has pinned it. */
 export interface Pin {
@@ -379,8 +385,17 @@ export interface Talk {
   pin(message: Message, on: boolean): Promise<void>;
   /** Marks a message for the user alone, on all devices. */
   star(message: Message, on: boolean): Promise<void>;
-  /** Changes the settings of this conversation on all devices of the user. `mutedUntil` is in ms; 0 ends the muting. */
-  set(state: { mutedUntil?: number; pinned?: boolean; archived?: boolean; markedUnread?: boolean }): Promise<void>;
+  /**
+   * Changes the settings of this conversation on all devices of the user. `mutedUntil` is in ms; 0 ends the muting.
+   * `mutedExcept` is only for groups, and `mentions` for a new mute by default.
+   */
+  set(state: {
+    mutedUntil?: number;
+    mutedExcept?: MuteException;
+    pinned?: boolean;
+    archived?: boolean;
+    markedUnread?: boolean;
+  }): Promise<void>;
 
   /** Makes the other user a contact, which ends a message request on all devices. Needs a connection. */
   accept(): Promise<void>;

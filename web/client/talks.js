@@ -7,7 +7,7 @@ import { Answers } from "./live.js";
 import { EVERYTHING, messageIn, touchedBy } from "./messages/notices.js";
 import { UNSENT, conversationId, isChange } from "./model/row.js";
 import { Talk } from "./talk.js";
-import { isQuiet } from "./views/conversation-list.js";
+import { exceptionOf, isQuiet } from "./views/conversation-list.js";
 
 /** @import { Conv, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -111,7 +111,8 @@ export class Talks {
       const item = itemOf();
       const talk = this.get(row.conv);
       const message = talk.project(row, talk.view.timeline?.get(row.mid)?.relations);
-      if (item && (!isQuiet(item) || mentions?.includes(row.seq))) chat.emit("message", message, talk);
+      const passesMute = mentions?.includes(row.seq) && exceptionOf(item ?? {}) !== "nothing";
+      if (item && (!isQuiet(item) || passesMute)) chat.emit("message", message, talk);
     };
     setTimeout(() => {
       const isUndecided = messages.summary(row.conv).replies?.some(([seq]) => seq === row.seq);

@@ -163,6 +163,21 @@ browserTest(
       .evaluate(({ chat }, message) => chat.talk(message.conv).deleteForMe(message), { mid: rude.mid, conv: group });
     await endsWithWelcome();
 
+    const mute = async (...choices) => {
+      const reported = tab.waitForRequest("**/v1/push/mutes");
+      await tab.getByRole("link", { name: /Lake/ }).click({ button: "right" });
+      for (const name of choices) await tab.getByRole("menu").getByText(name).click();
+      return (await reported).postDataJSON().except_mentions;
+    };
+    assert.deepEqual(await mute("Mute…", "Always"), [group]);
+    await eventually(() => isStored(tab, '"muted_except":"mentions"', "talks"));
+    for (const [body, mentions] of [["Before"], ["Your turn", [visit.user("bob")]], ["After"]])
+      await lake.send({ body, mentions });
+    assert.equal(await push(group), "Lake | Ann: Your turn");
+    await mute("Unmute");
+    assert.deepEqual(await mute("Mute…", "Mute all messages", "Always"), []);
+    await mute("Unmute");
+
     await tab.getByRole("button", { name: "Settings" }).click();
     await tab.getByRole("button", { name: /^Notifications/ }).click();
     await tab.getByRole("checkbox", { name: /^Show message text/ }).uncheck();

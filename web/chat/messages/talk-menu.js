@@ -12,6 +12,7 @@ import { toast, toastError } from "../ui/toast.js";
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conversation} Conversation */
 /** @typedef {import("../../client/rookery.js").GroupTalk} GroupTalk */
+/** @typedef {import("../../client/rookery.js").MuteException} MuteException */
 /** @typedef {import("../../client/rookery.js").Talk} Talk */
 /** @typedef {import("../ui/menu.js").Entry} Entry */
 
@@ -116,15 +117,29 @@ export function openListMenu(at) {
  * @param {Chat} chat
  * @param {Conversation["conv"]} conv
  * @param {Element | { x: number, y: number }} at Place of the menu.
+ * @param {MuteException} [except] Preselected choice for a group.
  */
-export function changeMuting(chat, conv, at) {
+export function changeMuting(chat, conv, at, except = "mentions") {
   const set = (/** @type {number} */ mutedUntil, /** @type {string} */ done) =>
     void chat
       .talk(conv)
-      .set({ mutedUntil })
+      .set({ mutedUntil, mutedExcept: mutedUntil ? except : undefined })
       .then(() => toast(done), toastError);
   if (isMuted(chat, conv)) return set(0, t("Unmuted"));
+  /** @type {(label: string, choice: MuteException) => Entry} */
+  const option = (label, choice) => ({
+    label,
+    checked: choice === except,
+    run: () => changeMuting(chat, conv, at, choice),
+  });
+  /** @type {(Entry | "-")[]} */
+  const options = [
+    option(t("Mute except mentions and replies"), "mentions"),
+    option(t("Mute all messages"), "nothing"),
+    "-",
+  ];
   openMenu(at, [
+    ...(conv[0] === "g" ? options : []),
     { label: t("For 8 hours"), run: () => set(Date.now() + 8 * HOUR, t("Muted for 8 hours")) },
     { label: t("For a week"), run: () => set(Date.now() + 168 * HOUR, t("Muted for a week")) },
     { label: t("Always"), run: () => set(ALWAYS, t("Muted")) },

@@ -1,7 +1,10 @@
 // Mutes: tells the nodes which conversations are muted or archived, so that no browser of the user gets a push about them.
 
+import { exceptionOf } from "../../client/internal.js";
+
 /** @import { Client } from "../../client/internal.js" */
 /** @import { Conv } from "../../client/rookery.js" */
+/** End of a mute, and whether mentions and replies pass it. @typedef {{ until: number, exceptsMentions: boolean }} Mute */
 
 /** Number of conversations in a request. */
 const BATCH = 100;
@@ -10,7 +13,7 @@ const RETRY_AFTER = 60_000;
 
 /** Sends all mutes once, and then each change. @param {Client} chat */
 export function reportMutes(chat) {
-  /** End of each mute as the nodes have it. @type {Map<string, number>} */
+  /** Mutes as the nodes have them. @type {Map<string, Mute>} */
   const reported = new Map();
   let isBusy = false;
   const report = async () => {
@@ -21,12 +24,15 @@ export function reportMutes(chat) {
     isBusy = true;
     let isSettled = true;
     try {
-      await chat.call("PATCH /v1/push/mutes", { until: Object.fromEntries(changes) });
+      await chat.call("PATCH /v1/push/mutes", {
+        until: Object.fromEntries(changes.map(([conv, { until }]) => [conv, until])),
+        except_mentions: changes.flatMap(([conv, { exceptsMentions }]) => (exceptsMentions ? conv : [])),
+      });
     } catch (error) {
       console.warn("muted conversations still cause pushes:", error);
       isSettled = Object(error).limit === "mutes";
     }
-    if (isSettled) for (const [conv, until] of changes) reported.set(conv, until);
+    if (isSettled) for (const [conv, mute] of changes) reported.set(conv, mute);
     else await new Promise((resolve) => setTimeout(resolve, RETRY_AFTER));
     isBusy = false;
     void report();
@@ -38,10 +44,10 @@ export function reportMutes(chat) {
 /**
  * Returns the changes to send next. Ended mutes go first and alone, because they cannot exceed the limit.
  *
- * @param {Client} chat @param {Map<string, number>} reported
+ * @param {Client} chat @param {Map<string, Mute>} reported
  */
 function changedMutes(chat, reported) {
-  /** @type {[conv: string, until: number][]} */
+  /** @type {[conv: string, mute: Mute][]} */
   const changes = [];
   const listed = new Map(chat.conversations.value.map((each) => [`${each.conv}`, each]));
   // A deleted chat leaves the list and the archive, so its next message must cause a push.
@@ -52,8 +58,12 @@ function changedMutes(chat, reported) {
     const until = Math.min(end, Number.MAX_SAFE_INTEGER);
     // A new device must not end a mute of which it has not heard.
     const isKnown = until || reported.has(conv) || (state?.muted_until ?? state?.archived) !== undefined;
-    if (isKnown && reported.get(conv) !== until) changes.push([conv, until]);
+    const mutedExcept = listed.get(conv)?.mutedExcept ?? unlisted?.muted_except;
+    const exceptsMentions = conv[0] === "g" && exceptionOf({ archived, mutedUntil, mutedExcept }) === "mentions";
+    const known = reported.get(conv);
+    if (isKnown && (known?.until !== until || known.exceptsMentions !== exceptsMentions))
+      changes.push([conv, { until, exceptsMentions }]);
   }
-  const ended = changes.filter(([, until]) => !until);
+  const ended = changes.filter(([, { until }]) => !until);
   return ended.length ? ended : changes;
 }

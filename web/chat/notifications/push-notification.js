@@ -1,7 +1,7 @@
 // Push notification: the service worker's notification for a message or a call that no tab has taken in time. The push
 // service knows no text and no names: they come from the node, or else from this device.
 
-import { isQuiet, isSilent, project, totalUnread, unreadOf } from "../../client/internal.js";
+import { concerns, exceptionOf, isQuiet, isSilent, project, totalUnread, unreadOf } from "../../client/internal.js";
 import { Preview } from "../../e2ee/notification-preview.js";
 import { readSnapshot } from "../../e2ee/row-snapshot.js";
 import { chooseLanguage } from "../i18n/language.js";
@@ -44,7 +44,7 @@ const RING_LIFE = 45_000;
 /** Time for which a ring stays on the screen, in milliseconds. Browsers stop an idle service worker after 30 seconds. */
 const RING_SHOWN = 25_000;
 
-/** Content of a push. A test has only `user` and `kind`. @typedef {{ user: string, conv: Conv, unread: number, kind?: string, since_ms?: number }} Push */
+/** Content of a push. A test has only `user` and `kind`. @typedef {{ user: string, conv: Conv, unread: number, n?: number, kind?: string, since_ms?: number }} Push */
 
 /** Access to the messages of the nodes, and to the keys of this device. @typedef {{ nodes: Nodes, session: SessionRow, inReadTime: InTime }} Source */
 
@@ -109,8 +109,10 @@ async function showMessages(registration, push, stored, inTime, inReadTime) {
     return tidy();
   }
   // Nodes below level 3 know no mutes. Another device may also have ended this one, so the text is shown.
-  const isMuted = (!isCall || conv[0] === "g") && isQuiet(settingsOf(talk));
-  const known = { n: stored.position?.n ?? 0, readUpTo: present?.read_up_to ?? talk?.readUpTo ?? 0 };
+  const passesMute = !isCall && exceptionOf(settingsOf(talk)) === "mentions";
+  const isMuted = (!isCall || conv[0] === "g") && isQuiet(settingsOf(talk)) && !passesMute;
+  const readUpTo = present?.read_up_to ?? talk?.readUpTo ?? 0;
+  const known = { n: stored.position?.n ?? 0, readUpTo, passed: passesMute ? { n: push.n } : undefined };
   const isOpen = !stored.isHidden && !isUnknown;
   const messages = (source && isOpen && (await inTime(newestUnread(source, conv, known)))) || [];
   const lines = linesOf(messages, nameOf, user);
@@ -161,8 +163,8 @@ const removeOutdated = (registration, { user, conv, kind, since_ms: since = 0 },
 
 /** @param {Summary} [talk] */
 const settingsOf = (talk) => {
-  const { archived, muted_until: mutedUntil, unread: markedUnread } = talk?.state ?? {};
-  return { archived, mutedUntil, markedUnread };
+  const { archived, muted_until: mutedUntil, muted_except: mutedExcept, unread: markedUnread } = talk?.state ?? {};
+  return { archived, mutedUntil, mutedExcept, markedUnread };
 };
 
 /**
@@ -274,10 +276,11 @@ function namesIn(me, { talks, people, nicknames }) {
  * Returns the newest unread messages of a conversation, oldest first. Empty unless the newest one can be decrypted.
  *
  * @param {Source} source @param {Conv} conv
- * @param {{ n: number, readUpTo: number }} known `n`: position in the log up to which a tab has opened all messages.
+ * @param {{ n: number, readUpTo: number, passed?: { n?: number } }} known `n`: position in the log up to which a tab has opened all
+ *   messages. `passed`: entry that the nodes have let through a mute. Other messages then count only if they concern the user.
  * @returns {Promise<import("./notification-text.js").Unread[]>}
  */
-async function newestUnread({ nodes, session, inReadTime }, conv, { n, readUpTo }) {
+async function newestUnread({ nodes, session, inReadTime }, conv, { n, readUpTo, passed }) {
   const { user, token } = session;
   const preview = new Preview(session, nodes, async (prefixes) => {
     const copy = await inReadTime(readSnapshot(`${databaseOf(user)} seal`, prefixes));
@@ -294,12 +297,16 @@ async function newestUnread({ nodes, session, inReadTime }, conv, { n, readUpTo 
     !project(row, [], context).erased;
   /** @type {Row[]} */
   const rows = [];
+  const isWanted = (/** @type {Row} */ row) =>
+    !passed ||
+    row.n === passed.n ||
+    concerns(row, user, row.reply_to ? rows.find(({ mid }) => mid === row.reply_to) : undefined);
   /** @type {number | undefined} */
   let before;
   for (const limit of PAGES) {
     const page = await nodes.call("GET /v1/conversations/{conv}/messages", { conv, limit, before }, token);
     rows.unshift(.../** @type {Row[]} */ (page.messages));
-    const newest = rows.filter(isUnread).slice(-LINES_MAX);
+    const newest = rows.filter((row) => isUnread(row) && isWanted(row)).slice(-LINES_MAX);
     if (newest.length) {
       const deleted = await inReadTime(Promise.all(newest.map((row) => isDeleted(user, row))));
       const wanted = newest.filter((_, index) => deleted?.[index] === false);

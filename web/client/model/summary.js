@@ -36,7 +36,7 @@
  * @property {Range[]} [unloaded] On a new device: numbers `n` of the history that it has not loaded.
  * @property {Range[]} [unknownChanges] On a new device: numbers `n` of erasures and group changes that the nodes had dropped. They have no line.
  * @property {number} [uncheckedAfter] On a new device: number `n` after which messages can be missing in spite of the floor.
- * @property {{ seq: number, muted_until?: number, pinned?: boolean, archived?: boolean, unread?: boolean, starred?: string[], timer?: Timer }} [state]
+ * @property {{ seq: number, muted_until?: number, muted_except?: string, pinned?: boolean, archived?: boolean, unread?: boolean, starred?: string[], timer?: Timer }} [state]
  * @property {Timer} [timer] Setting for disappearing messages.
  * @property {string} [owedBy] Set while a participant lacks the timer: the user who repeats it first.
  * @property {number} [missedAt] Time of the last message that has caused a repetition of the timer.

@@ -388,6 +388,31 @@ test("in a muted group, a reply to the user's message is announced, and no edit 
   assert.equal((await b.talk(talk.conv).firstUnseen()).body, "3");
 });
 
+test("a new mute of a group lets mentions through, unless it excepts nothing", { skip }, async () => {
+  const {
+    users: [, bob],
+    chats: [a, b],
+  } = await people("ann", "bob");
+  const heard = [];
+  b.on("message", ({ body }) => heard.push(body));
+  const club = await a.createGroup("Club", [bob]);
+  await club.send("1");
+  await eventually(() => heard.includes("1"));
+  const exceptionAfter = async (state) => {
+    await b.talk(club.conv).set(state);
+    return b.conversations.value.find(({ conv }) => conv === club.conv).mutedExcept;
+  };
+  assert.equal(await exceptionAfter({ mutedUntil: Date.now() + 600_000 }), "mentions");
+  await club.send({ body: "2", mentions: [bob] });
+  await eventually(() => heard.includes("2"));
+  await exceptionAfter({ mutedExcept: "nothing" });
+  assert.equal(await exceptionAfter({ mutedUntil: Date.now() + 900_000 }), "nothing");
+  await club.send({ body: "3", mentions: [bob] });
+  await a.talk(`u:${bob}`).send("4");
+  await eventually(() => heard.includes("4"));
+  assert.deepEqual(heard, ["1", "2", "4"]);
+});
+
 test("words are found in all conversations, newest first", { skip }, async () => {
   const {
     users: [ann, bob, cat],

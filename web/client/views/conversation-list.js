@@ -53,6 +53,7 @@ export class List {
       typing: this.#host.talk(conv).typing.peek(),
       draft: drafts.get(conv) ?? "",
       mutedUntil,
+      ...(typeof state.muted_except === "string" && { mutedExcept: state.muted_except }),
       pinned,
       archived,
       ...(state.unread && { markedUnread: true }),
@@ -114,6 +115,10 @@ function shownReaction({ conv, reaction, last }, data) {
 
 /** Whether messages of a conversation are no reason to disturb the user. @param {Partial<Conversation>} item */
 export const isQuiet = ({ archived, mutedUntil = 0 }) => !!archived || mutedUntil > Date.now();
+
+/** Returns the choice of what passes a group's present mute. An archived group has none. @param {Partial<Conversation>} item */
+export const exceptionOf = ({ archived, mutedUntil = 0, mutedExcept }) =>
+  !archived && mutedUntil > Date.now() ? mutedExcept : undefined;
 
 /** Returns the number for the title and the icon of an app. @param {readonly Partial<Conversation>[]} items */
 export const totalUnread = (items) =>
