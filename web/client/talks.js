@@ -111,7 +111,7 @@ export class Talks {
       const item = itemOf();
       const talk = this.get(row.conv);
       const message = talk.project(row, talk.view.timeline?.get(row.mid)?.relations);
-      const passesMute = mentions?.includes(row.seq) && exceptionOf(item ?? {}) !== "nothing";
+      const passesMute = mentions?.includes(row.seq) && exceptionOf({ ...item, archived: false }) !== "nothing";
       if (item && (!isQuiet(item) || passesMute)) chat.emit("message", message, talk);
     };
     setTimeout(() => {
