@@ -1,12 +1,12 @@
 // Saved files: gives the files of messages to the user's disk, to the browser's viewer, or to other apps.
 
 import { t } from "../i18n/translation.js";
-import { claimsPdf, isViewable, viewPdf } from "../media/pdf-viewer.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { el } from "../ui/element.js";
 import { isIos } from "../ui/platform.js";
 import { ask } from "../ui/sheet.js";
 import { toast, toastError } from "../ui/toast.js";
+import { claimsPdf, isViewable, viewPdf } from "./pdf-viewer.js";
 
 /** @import { Chat, MediaFile, Message } from "../../client/rookery.js" */
 

@@ -2,6 +2,7 @@
 
 import { findMessages, isDeletion, isEdit } from "../../client/internal.js";
 import { openActionMenu, uncover } from "../actions/menu.js";
+import { claimsPdf } from "../actions/pdf-viewer.js";
 import { viewOrSaveFile } from "../actions/saved-files.js";
 import { SelectionBar } from "../actions/selection-bar.js";
 import { dateFormat, exactTime, shortTime } from "../ui/dates.js";
@@ -13,7 +14,6 @@ import { asWritten } from "../messages/imported-messages.js";
 import { fileTile } from "./file-tile.js";
 import { factsOf } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
-import { claimsPdf } from "./pdf-viewer.js";
 import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
 import { webLinksIn } from "../messages/preview-card.js";
 import { refill, showPage } from "../ui/sheet-page.js";

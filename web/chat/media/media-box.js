@@ -1,12 +1,12 @@
 // Files of a message: an album of pictures, a recording, or a file with its name.
 
 import { hasOriginal } from "../../client/internal.js";
+import { claimsPdf } from "../actions/pdf-viewer.js";
 import { saveFile, viewOrSaveFile } from "../actions/saved-files.js";
 import { el } from "../ui/element.js";
 import { filePage, fileTile } from "./file-tile.js";
 import { factsOf, fileKey } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
-import { claimsPdf } from "./pdf-viewer.js";
 import { inOrder, linesOf } from "../messages/message-blocks.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { ringButton, setPart } from "../ui/progress-ring.js";

@@ -6,7 +6,6 @@
 
 import { t } from "../i18n/translation.js";
 import { ask } from "../ui/sheet.js";
-import { extensionOf } from "./media-files.js";
 
 const TYPE = "application/pdf";
 const SIGNATURE = "%PDF-";
@@ -16,10 +15,10 @@ const KEPT = 5;
 /** The newest last. @type {string[]} */
 const addresses = [];
 
-/** Whether the sender calls a file a PDF. @param {Parameters<typeof extensionOf>[0]} file */
-export const claimsPdf = (file) => extensionOf(file) === "PDF" || file.type === TYPE;
+/** Whether the sender calls a file a PDF. @param {{ name?: string, type: string }} file */
+export const claimsPdf = ({ name = "", type }) => type === TYPE || /\.pdf$/i.test(name);
 
-/** Chromium and Firefox run their viewers in an origin of their own. WebKit makes its viewer a part of the page. */
+/** Chromium and Firefox run their viewers in an origin of their own. WebKit does not promise that. */
 const hasIsolatedViewer = () => navigator.pdfViewerEnabled === true && !navigator.vendor.startsWith("Apple");
 
 /** Whether a content is a PDF file that this browser can show safely. @param {Blob} content */
