@@ -2107,6 +2107,8 @@ export type HttpUpdateGroupRequest = {
 
 /** Changes of muted conversations. */
 export type UpdateMutesRequest = {
+  /** Groups among `until` whose mute lets mentions and replies through. Without this list, a mute with an unchanged end keeps that exception, and any other has none. */
+  except_mentions?: string[] | null;
   /** End of the mute for each of 1 to 100 conversations, in milliseconds since the Unix epoch. The time 0 removes a mute. */
   until: {};
 };
