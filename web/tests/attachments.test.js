@@ -131,7 +131,9 @@ browserTest("files are pasted and dropped, and a refused one tells the reason an
       data.items.add(new File([`The plan of ${name}`], `${name}.txt`, { type: "text/plain" }));
       const element = /** @type {Element} */ (document.querySelector(target));
       if (name === "paste")
-        return element.dispatchEvent(new ClipboardEvent(name, { clipboardData: data, bubbles: true }));
+        return element.dispatchEvent(
+          new ClipboardEvent(name, { clipboardData: data, bubbles: true, cancelable: true }),
+        );
       for (const each of ["dragover", name])
         element.dispatchEvent(new DragEvent(each, { dataTransfer: data, bubbles: true, cancelable: true }));
     }, /** @type {const} */ ([event, selector]));

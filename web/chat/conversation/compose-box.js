@@ -187,6 +187,12 @@ export class ComposeBox extends LiveElement {
         (/** @type {{ table: string }[]} */ changes) => changes.some(({ table }) => table === "edits") && followEdit(),
       ),
     );
+    this.onDisconnect(
+      chat.on("answerMoved", (/** @type {string} */ conv, /** @type {string} */ answer) => {
+        const draft = this.#about?.edit ? this.#before : this.#field.value;
+        if (conv === talk.conv && !draft.endsWith(answer)) this.#setDraft([draft, answer].filter(Boolean).join("\n"));
+      }),
+    );
     this.watch(talk.messages, () => {
       this.#label();
       this.#showBots();

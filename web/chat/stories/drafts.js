@@ -26,4 +26,6 @@ export function moveAnswerToChat(chat, story) {
     { table: "drafts", key: story.conv, row },
     { table: "self", key: keyOf(story) },
   ]);
+  // An input in which the user types does not follow the stored draft.
+  chat.emit("answerMoved", story.conv, answer);
 }
