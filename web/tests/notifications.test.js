@@ -175,7 +175,7 @@ browserTest(
       await lake.send({ body, mentions });
     assert.equal(await push(group), "Lake | Ann: Your turn");
     await mute("Unmute");
-    assert.deepEqual(await mute("Mute…", "Mute all messages", "Always"), []);
+    assert.deepEqual(await mute("Mute…", "Including mentions", "Always"), []);
     await mute("Unmute");
 
     await tab.getByRole("button", { name: "Settings" }).click();

@@ -117,33 +117,29 @@ export function openListMenu(at) {
  * @param {Chat} chat
  * @param {Conversation["conv"]} conv
  * @param {Element | { x: number, y: number }} at Place of the menu.
- * @param {MuteException} [except] Preselected choice for a group.
+ * @param {MuteException} [chosen] Option for a group that the user has just chosen in this menu.
  */
-export function changeMuting(chat, conv, at, except = "mentions") {
-  const set = (/** @type {number} */ mutedUntil, /** @type {string} */ done) =>
+export function changeMuting(chat, conv, at, chosen) {
+  /** @type {(mutedUntil: number, done: string, mutedExcept?: MuteException) => void} */
+  const set = (mutedUntil, done, mutedExcept) =>
     void chat
       .talk(conv)
-      .set({ mutedUntil, mutedExcept: mutedUntil ? except : undefined })
+      .set({ mutedUntil, mutedExcept })
       .then(() => toast(done), toastError);
   if (isMuted(chat, conv)) return set(0, t("Unmuted"));
-  /** @type {(label: string, choice: MuteException) => Entry} */
-  const option = (label, choice) => ({
-    label,
-    checked: choice === except,
-    run: () => changeMuting(chat, conv, at, choice),
-  });
-  /** @type {(Entry | "-")[]} */
-  const options = [
-    option(t("Mute except mentions and replies"), "mentions"),
-    option(t("Mute all messages"), "nothing"),
-    "-",
-  ];
-  openMenu(at, [
-    ...(conv[0] === "g" ? options : []),
-    { label: t("For 8 hours"), run: () => set(Date.now() + 8 * HOUR, t("Muted for 8 hours")) },
-    { label: t("For a week"), run: () => set(Date.now() + 168 * HOUR, t("Muted for a week")) },
-    { label: t("Always"), run: () => set(ALWAYS, t("Muted")) },
+  const except = chosen ?? "mentions";
+  /** @type {(label: string, choice: MuteException) => Entry | false} */
+  const option = (label, choice) =>
+    conv[0] === "g" && { label, checked: choice === except, run: () => changeMuting(chat, conv, at, choice) };
+  const menu = openMenu(at, [
+    { label: t("For 8 hours"), run: () => set(Date.now() + 8 * HOUR, t("Muted for 8 hours"), except) },
+    { label: t("For a week"), run: () => set(Date.now() + 168 * HOUR, t("Muted for a week"), except) },
+    { label: t("Always"), run: () => set(ALWAYS, t("Muted"), except) },
+    conv[0] === "g" && "-",
+    option(t("Except mentions and replies"), "mentions"),
+    option(t("Including mentions and replies"), "nothing"),
   ]);
+  if (chosen) /** @type {HTMLElement | null} */ (menu.querySelector("[aria-checked=true]"))?.focus();
 }
 
 /**
