@@ -17,6 +17,8 @@ use crate::world::MS;
 use crate::{Plant, Scenario, planted, told};
 
 const SEEDS: u64 = 60;
+/// Seed in which a checkpoint replaces damaged values without a new log entry. Few seeds have that.
+const REWRITING_SEED: u64 = 231_765_347;
 /// Seeds with which a search has found a fault.
 const FAILED_SEEDS: [u64; 7] = [
     // The clock of a killed node was ahead, and its dead sockets displaced the new ones.
@@ -58,7 +60,7 @@ fn all_guarantees_hold_under_faults() {
         None => 0..number("ROOKERY_SEEDS").unwrap_or(SEEDS),
     };
     let whole = seeds.end - seeds.start >= SEEDS;
-    let summary = passing(seeds);
+    let summary = passing(seeds.chain(whole.then_some(REWRITING_SEED)));
     let all = summary.counts.nothing_is_missing() && summary.faults.iter().all(|n| *n > 0);
     assert!(!whole || all, "some kind of event or fault never happened");
 }
