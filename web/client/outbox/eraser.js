@@ -29,6 +29,8 @@ export class Eraser {
   #isLive;
   /** Messages that were looked for among the stored ones, and whether these were complete. From then on, only an event can bring them. @type {Map<string, boolean>} */
   #searched = new Map();
+  /** Ids of the messages that have turned up. A second deletion in another tab can overwrite the record with an older one. @type {Map<string, string>} */
+  #found = new Map();
   #isPlanned = false;
   #turn = Promise.resolve();
 
@@ -51,6 +53,7 @@ export class Eraser {
     this.#isPlanned = true;
     this.#turn = this.#turn.then(async () => {
       this.#isPlanned = false;
+      for (const cid of this.#found.keys()) if (!withdrawalOf(this.#data, cid)) this.#found.delete(cid);
       try {
         for (const { cid } of withdrawalsIn(this.#data)) await this.#search(cid);
         for (const { cid } of withdrawalsIn(this.#data)) if (this.#isLive()) await this.#settle(cid);
@@ -66,7 +69,9 @@ export class Eraser {
   /** @param {string} cid @param {string} mid */
   #turnedUp(cid, mid) {
     const withdrawal = withdrawalOf(this.#data, cid);
-    if (withdrawal && withdrawal.mid !== mid) this.#write(recordOf({ ...withdrawal, mid, settledAt: undefined }));
+    if (!withdrawal) return;
+    this.#found.set(cid, mid);
+    if (withdrawal.mid !== mid) this.#write(recordOf({ ...withdrawal, mid, settledAt: undefined }));
   }
 
   /** @param {string} cid */
@@ -90,6 +95,8 @@ export class Eraser {
 
   /** A tab can have stored the message before it knew of the withdrawal. @param {string} cid */
   async #search(cid) {
+    const mid = this.#found.get(cid);
+    if (mid) return this.#turnedUp(cid, mid);
     const withdrawal = withdrawalOf(this.#data, cid);
     const [{ messages }, isComplete] = [this.#chat, this.#isLive()];
     if (!withdrawal || withdrawal.mid || withdrawal.settledAt) return;
