@@ -6,6 +6,7 @@
 import { endOf } from "../model/row.js";
 import { removalOf } from "../outbox/rows.js";
 import { stageOf } from "../outbox/stages.js";
+import { isFull } from "../storage/quota.js";
 import { addExpiries, expiriesIn, expiryRemoval, firstExpiries, indexAllExpiries } from "./expiry-index.js";
 
 /** @import { Change } from "../storage/data.js" */
@@ -108,7 +109,8 @@ export class ExpiryKeeper {
   /** @param {unknown} error */
   #fail(error) {
     if (this.#signal.aborted) return;
-    console.warn("rookery: cannot erase disappearing messages:", error);
+    // A full store is no fault, and the next run repeats the write.
+    if (!isFull(error)) console.warn("rookery: cannot erase disappearing messages:", error);
     if (this.#clock) this.#plan(this.#clock() + RETRY_AFTER);
   }
 
