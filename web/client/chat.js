@@ -13,7 +13,13 @@ import { MessageStore } from "./messages/store.js";
 import { UNSENT, isSilent } from "./model/row.js";
 import { resumeOriginals } from "./outbox/originals.js";
 import { add } from "./outbox/rows.js";
-import { endOf as endOfWithdrawal, remindLeader, withdrawalOf, withoutOutdatedRows } from "./outbox/withdrawals.js";
+import {
+  endOf as endOfWithdrawal,
+  remindLeader,
+  removeLateRows,
+  withdrawalOf,
+  withoutOutdatedRows,
+} from "./outbox/withdrawals.js";
 import { People } from "./people.js";
 import { Privacy } from "./privacy.js";
 import { search } from "./search.js";
@@ -245,6 +251,7 @@ export class Client {
     if (changes) {
       const current = withoutOutdatedRows(this.data, changes, isLate);
       this.data.apply(this.messages.receive(current, !notice.written));
+      if (this.leader) removeLateRows(this.data, changes);
       if (changes.some(({ key }) => key === "session")) this.session?.resume(this.data.session);
       const reloading = isLate && current.length < changes.length && this.reload(["outbox"]);
       if (reloading) void this.leader?.dispatcher.waitFor(reloading);

@@ -82,6 +82,12 @@ export const withoutOutdatedRows = (data, changes, isLate) =>
     return !(withdrawalOf(data, row.cid) && !isRevived()) && !(isLate && !row.mid && !row.refusal);
   });
 
+/** Removes the withdrawn rows that a late write of another tab has stored again. @param {Data} data @param {Change[]} changes */
+export function removeLateRows(data, changes) {
+  const late = changes.filter(({ table, row }) => table === "outbox" && row && withdrawalOf(data, row.cid));
+  if (late.length) void data.commit(late.map(({ row }) => removalOf(row)));
+}
+
 /** Returns all that a tab has written before it knew the others. @param {Data} data @param {Set<string>} older Rows that it has found. */
 export const changesSince = (data, older) => [
   ...[...data.tables.outbox.values()].filter(({ cid }) => !older.has(cid)).map(changeOf),
