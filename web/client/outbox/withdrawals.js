@@ -45,8 +45,11 @@ export async function discard(chat, conv, { key, at = Date.now() }) {
   const row = findRow(data, conv, key);
   const isAlone = !!chat.options.store && !chat.leader;
   let isNowhere = isAlone && !!row && isUnsent(row);
+  // A late copy of a settled record could outlast its end, and hide a message that the node has refused to erase.
+  const isSettled = !row && !!withdrawalOf(data, key)?.settledAt;
   // Without a row, the message has been sent since the application has shown it.
-  if (!(await withdraw(data, row ?? { conv, cid: key, at }, { isNowhere })) || data !== chat.data) return false;
+  const isStored = isSettled || (await withdraw(data, row ?? { conv, cid: key, at }, { isNowhere }));
+  if (!isStored || data !== chat.data) return false;
   if (!isAlone) isNowhere = await askLeader(chat, row?.cid ?? key);
   // The encryption keeps a copy of the text. A message that turns up needs it.
   if (isNowhere && row?.sealed) chat.emit("discarded", row.sealed.body);
