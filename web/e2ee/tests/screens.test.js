@@ -175,9 +175,11 @@ test("a page of the history that waits for space is read with its edits", { skip
   await data.idle;
   const rows = await messages.before(bob.conv, 50);
   await ann.store.write(rows.map((row) => ({ table: "messages", key: [row.conv, placeOf(row)] })));
+  // A request that outlasted the test would be rejected by the closing chat.
+  const page = await ann.chat.call("GET /v1/conversations/{conv}/messages", { conv: bob.conv, limit: 50 });
   t.mock.method(console, "warn", () => {});
   t.mock.method(ann.store, "write", () => Promise.reject(new Error("full")));
-  void fetchPage(ann, bob);
+  void ann.chat.history.store(bob.conv, { limit: 50 }, page);
   await eventually(() => data.unstored.size);
   talkOf(ann, bob).reset();
   await shows(ann, bob, "first", "two");
