@@ -128,6 +128,8 @@ test("a member whom a node invents gets no history, and one with a link gets it 
   const group = await groupOf(ann, []);
   // The device sees the same event as for its own addition.
   await ann.chat.call("POST /v1/groups/{group}/members", { group: group.conv.slice(2), users: [eve.user] });
+  // A repetition of the setting that crossed the next join would be repaired with a direct message.
+  await until(eve.keys.history(group.conv), ({ on }) => on);
   await cat.chat.joinGroup((await group.link()).secret);
   for (const member of [eve, cat]) await isOffered(ann, group, member);
   await until(cat.keys.history(group.conv), ({ on }) => on);
@@ -184,6 +186,9 @@ test("a setting that a node invents or repeats sends no history", { skip }, asyn
 
   // A node can make its own user an admin.
   await group.role(eve.user, "admin");
+  // A device that has not heard of Cat would encrypt the setting without her, and then repair that with a direct message.
+  for (const { chat } of [ann, eve])
+    await until(chat.talk(conv).messages, (all) => all.some(({ change }) => change?.change === "role"));
   await eve.keys.setHistory(conv, true);
   await until(ann.keys.history(conv), ({ on, by }) => on && by === eve.user);
   await group.add(dan.user);
