@@ -347,8 +347,13 @@ fn values_dir(dir: &Path) -> PathBuf {
     dir.join("state/1/values")
 }
 
+/// The garbage collection can delete a file after it was listed.
 fn bytes_in(dir: &Path) -> u64 {
-    files(dir, "").iter().map(|file| file.metadata().unwrap().len()).sum()
+    let size = |file: &PathBuf| match file.metadata() {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => 0,
+        metadata => metadata.unwrap().len(),
+    };
+    files(dir, "").iter().map(size).sum()
 }
 
 #[test]
