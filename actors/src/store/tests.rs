@@ -158,6 +158,15 @@ fn files(dir: &Path, suffix: &str) -> Vec<PathBuf> {
     files
 }
 
+/// A running store can delete a file after it was listed.
+fn bytes_in(dir: &Path) -> u64 {
+    let size = |file: &PathBuf| match file.metadata() {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => 0,
+        metadata => metadata.unwrap().len(),
+    };
+    files(dir, "").iter().map(size).sum()
+}
+
 fn flip(file: &Path, at: usize) {
     let mut bytes = std::fs::read(file).unwrap();
     bytes[at] ^= 0x10;

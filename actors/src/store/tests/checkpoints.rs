@@ -347,15 +347,6 @@ fn values_dir(dir: &Path) -> PathBuf {
     dir.join("state/1/values")
 }
 
-/// The garbage collection can delete a file after it was listed.
-fn bytes_in(dir: &Path) -> u64 {
-    let size = |file: &PathBuf| match file.metadata() {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => 0,
-        metadata => metadata.unwrap().len(),
-    };
-    files(dir, "").iter().map(size).sum()
-}
-
 #[test]
 fn long_values_are_stored_in_the_value_log() {
     let dir = voted_dir();

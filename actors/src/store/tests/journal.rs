@@ -98,7 +98,7 @@ fn old_files_go_when_their_log_is_compacted() {
         write(&journal, vec![Record { compact, ..appended(1, index, index..=index) }]);
     }
     // A shard without new records must not keep old files forever either.
-    let held: u64 = files(dir.path(), "").iter().map(|file| file.metadata().unwrap().len()).sum();
+    let held = bytes_in(dir.path());
     assert!(held < 64 * 1024, "{held} bytes are left");
     journal.close();
     assert_eq!(super::journal(dir.path()).1[&ShardId(1)].start, at(2_000));
