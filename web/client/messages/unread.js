@@ -64,6 +64,23 @@ export function uncountPage(summary, { rows, from, to }, me) {
   summary.countedBefore = from;
 }
 
+/**
+ * Takes a message of the log out of the cluster's count. The nodes' list can be ahead of the log.
+ *
+ * @param {Summary} summary @param {Row} row @param {string} me
+ */
+export function uncountLogged(summary, row, me) {
+  if (!summary.unread) return;
+  // The log brings all later messages, so the pages before this one replace the rest of the count.
+  summary.countedBefore = Math.min(summary.countedBefore ?? Infinity, row.n ?? Infinity);
+  const counted = countedUpToOf(summary);
+  if (!hasReceivedSeq(row, me) || row.seq > counted) return;
+  if (row.from !== me && isContent(row) && row.seq > summary.readUpTo) summary.unread--;
+  summary.countedUpTo = row.seq - 1;
+  // The count does not tell which of the later numbers it includes.
+  if (row.seq < counted) summary.isEstimate = true;
+}
+
 /** Carries the unread messages of an era that ends. @param {Summary} summary @param {number} era */
 export function carryUnread(summary, era) {
   const mentions = new Set(summary.mentions);

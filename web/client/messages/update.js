@@ -36,6 +36,7 @@ import {
   isBeyondPastReads,
   markCarriedRead,
   markRead,
+  uncountLogged,
   uncountPage,
   weighCarried,
   weightOf,
@@ -244,7 +245,8 @@ export class Update {
     for (const mark of /** @type {const} */ (["received", "readUpTo", "delivered", "read"]))
       summary[mark] = Math.max(summary[mark], marks[mark]);
     addExpired(summary, expired);
-    if (!start) return;
+    // The log can have brought the first messages since the list was read.
+    if (!start || (this.#data.position && summary.at)) return;
     const { at, last, completeFrom, ...count } = start;
     Object.assign(summary, count, {
       at: Math.max(summary.at, at),
@@ -327,6 +329,7 @@ export class Update {
     if (source === "log") {
       // Everything from the first received message on is stored here.
       if (conversation.completeFrom === Infinity) conversation.completeFrom = row.n ?? Infinity;
+      uncountLogged(conversation.summary, row, this.#me);
       if (this.#stored.isRepetition(row)) this.#carryMarks(row, this.#data.era - 1, row.seq);
     }
     if (!row.change && !this.#judge(conversation.summary, row, source)) return;

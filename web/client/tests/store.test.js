@@ -153,6 +153,46 @@ test("a deleted message leaves the badge even if a purge has removed its row fir
   assert.deepEqual(badge(), [299, false]);
 });
 
+/** Returns the nodes' entry for a conversation in which all messages up to `last` are unread. */
+const listedUpTo = (last, more) => ({
+  type: "listed",
+  conv,
+  marks: { received: last.seq, readUpTo: 0, delivered: 0, read: 0 },
+  start: { at: last.at, unread: last.seq, last, ...more },
+});
+
+test("a late list of the nodes replaces no unread message that the log has brought", async () => {
+  const { data, messages, badge } = await beforeRestore(rowOf(1, mention));
+  await data.commit([{ table: "self", key: "position", row: { n: 1, epoch: "e" } }]);
+  await messages.ingest([listedUpTo(rowOf(1, mention))]);
+  assert.deepEqual(badge(), [1, true]);
+});
+
+test("messages that the nodes' list has counted ahead of the log count once, with their mentions", async () => {
+  const rows = [rowOf(1, mention), rowOf(2), rowOf(3)];
+  const { messages, receive, badge } = await beforeRestore();
+  await messages.ingest([listedUpTo(rows[2])]);
+  await receive(...rows);
+  assert.deepEqual(badge(), [3, true]);
+});
+
+test("a new device whose list is ahead of its log gets an exact badge with the older page", async () => {
+  const rows = [rowOf(1), rowOf(2), rowOf(3, mention), rowOf(4)];
+  const { messages, receive, badge } = await beforeRestore();
+  await messages.ingest([listedUpTo(rows[3], { completeFrom: 3 })]);
+  await receive(rows[2], rows[3]);
+  await messages.ingest([{ type: "page", conv, rows: rows.slice(0, 2), from: 0, to: 3 }]);
+  assert.deepEqual(badge(), [4, true]);
+});
+
+test("a page replaces the count of missed messages even after the log has brought a newer one", async () => {
+  const { messages, receive, badge } = await beforeRestore();
+  await messages.ingest([listedUpTo(rowOf(1, mention))]);
+  await receive(rowOf(2));
+  await messages.ingest([{ type: "page", conv, rows: [rowOf(1, mention)], from: 0, to: 2 }]);
+  assert.deepEqual(badge(), [2, true]);
+});
+
 test("a page that a new device has requested before its first position hides no later message", async () => {
   const { data, messages } = storedMessages();
   const log = [];
