@@ -11,6 +11,7 @@ import { completeStates } from "./message-actions.js";
 import { ExpiryKeeper } from "./messages/expiry-keeper.js";
 import { migrate } from "./messages/migration.js";
 import { touchedBy } from "./messages/notices.js";
+import { changesAfterRepetition, uncountedIn } from "./messages/older-tabs.js";
 import { Purger } from "./messages/purger.js";
 import { canAddress } from "./model/addressees.js";
 import { attachmentOf, isSilent } from "./model/row.js";
@@ -165,11 +166,21 @@ export class Leader {
     this.dispatcher.changed(changes);
     this.#eraseRequests.changed(changes);
     this.#expiries.changed(changes);
+    this.#countAgain(changes);
     if (changes.some(({ row }) => row?.mid && attachmentOf(row)) || this.#fileKeeper)
       this.#keepFiles((keeper) => keeper.changed(changes));
     if (changes.some(({ table, row }) => row && (table === "purges" || table === "edits")))
       queueMicrotask(() => this.cleanUp());
     if (this.#chat.link.value.state === "live") this.#listCompletion.check(touchedBy(changes).keys());
+  }
+
+  /** Restores the unread messages that a tab of 0.6.0 or before has dropped. @param {Change[]} changes */
+  #countAgain(changes) {
+    const inputs = uncountedIn(changes, this.#chat);
+    if (!inputs.length) return;
+    this.#chat.messages
+      .ingest(inputs, { signal: this.#end.signal })
+      .catch((error) => console.warn("rookery: cannot count unread messages:", error));
   }
 
   /** All stored data was read again. */
@@ -434,6 +445,7 @@ export class Leader {
       ...confirmedReports(this.#chat, this.#wire),
       ...(this.#chat.options.stream ? streamChanges(data, arrived, older) : []),
       ...(n && !this.#isLost ? [{ table: "self", key: "position", row: positionOf(n, epoch, mark) }] : []),
+      ...(n && !this.#isLost ? changesAfterRepetition(data, n) : []),
       ...(this.#isLost ? [] : this.#expiries.changesAt(n ?? data.position?.n)),
     ];
   }

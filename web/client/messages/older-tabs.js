@@ -1,9 +1,16 @@
-// Older tabs: the adapter for the views of 0.4.0 and before, which patch themselves with the rows of a notice.
+// Older tabs: the adapter for tabs of earlier releases that share the database.
 //
-// Their list needs nothing more: a summary is a row of `talks` with the fields that they know.
+// Views of 0.4.0 and before patch themselves with the rows of a notice. Their list needs nothing more: a summary is a row of
+// `talks` with the fields that they know.
 
+import { isContent, isSameEra } from "../model/row.js";
+import { hasCarriedList } from "../model/summary.js";
+import { messageIn } from "./notices.js";
+
+/** @import { MessageReader } from "./reader.js" */
 /** @import { Input } from "./inputs.js" */
 /** @import { Change } from "../storage/data.js" */
+/** @import { Storage } from "./tables.js" */
 
 /**
  * Adds the flags by which such a view decides. With `isMissed`, it reads the relations of a new row. With `hasOlder`, it loads
@@ -25,3 +32,30 @@ export const erasuresIn = (changes) =>
   changes.flatMap(({ table, row }) =>
     table === "purges" && row?.cause === "erased" ? { type: "erasure", conv: row.conv, mid: row.mid } : [],
   );
+
+/**
+ * Returns the changes to store with the event `n`. A tab of 0.6.0 or before takes a message up to `head` out of the unread ones
+ * whenever it writes that message, because it expects it in `pastUnread`. After the last repeated event, it needs no `head`.
+ *
+ * @param {Pick<Storage, "log" | "position">} data @param {number} n @returns {Change[]}
+ */
+export function changesAfterRepetition({ log, position }, n) {
+  const isLast = (position?.n ?? 0) < log.head && log.head <= n;
+  return isLast && log.repeatedUpTo ? [{ table: "self", key: "log", row: { ...log, head: 0 } }] : [];
+}
+
+/**
+ * Returns inputs that count the repeated messages again which such a tab has written before it lost `head`.
+ *
+ * @param {Change[]} changes @param {{ messages: MessageReader, data: Pick<Storage, "era">, user: string }} chat
+ * @returns {Input[]}
+ */
+export const uncountedIn = (changes, { messages, data, user }) =>
+  changes.flatMap((change) => {
+    const row = messageIn(change);
+    if (!row || row.from === user || !isContent(row) || !isSameEra(row, data) || !messages.isRepetition(row)) return [];
+    const { conv, mid, seq } = row;
+    const summary = messages.summary(conv);
+    const isMissing = hasCarriedList(summary) && seq > summary.readUpTo && !summary.recent.includes(seq);
+    return isMissing ? { type: "refresh", conv, mid } : [];
+  });

@@ -66,8 +66,8 @@ export class MessageReader {
 
   /** Whether the present log has taken a message or a change from the log before it. @param {Pick<Row, "conv" | "n" | "at">} row */
   isRepetition({ conv, n = 0, at }) {
-    const { era, head } = this.data.log;
-    return n <= head && at <= (this.summary(conv).past?.[era - 1]?.at ?? 0);
+    const { era, head, repeatedUpTo = head } = this.data.log;
+    return n <= repeatedUpTo && at <= (this.summary(conv).past?.[era - 1]?.at ?? 0);
   }
 
   /** Returns a message. @param {Conv} conv @param {string} mid @returns {Promise<Row | undefined>} */

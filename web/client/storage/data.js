@@ -133,7 +133,12 @@ export class Data {
     return this.tables.self.get("position");
   }
 
-  /** Era of the present log, and its newest event when this device began to follow it. @returns {{ era: number, head: number }} */
+  /**
+   * Era of the present log, and its newest event when this device began to follow it. Both `head` and `repeatedUpTo` begin with
+   * that number. `head` can become 0 once the event is stored. Releases up to 0.6.0 write no `repeatedUpTo`.
+   *
+   * @returns {{ era: number, head: number, repeatedUpTo?: number }}
+   */
   get log() {
     return this.tables.self.get("log") ?? { era: 0, head: 0 };
   }

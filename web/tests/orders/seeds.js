@@ -9,4 +9,7 @@ const FAILED = [
   382451700, 382849503, 68928146, 69327876, 5007059, 5007424, 6005206, 7001976, 7002394, 442988924,
 ];
 
+/** Each seed that has ever failed with tabs of this tree and of 0.6.0 in turns. */
+export const MIXED_SEEDS = [5000921, 5003366, 5004999];
+
 export const CHECKED_SEEDS = new Set([...FAILED, ...Array.from({ length: 1_000 }, (_, index) => index + 1)]);
