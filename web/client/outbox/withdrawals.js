@@ -47,8 +47,10 @@ export async function discard(chat, conv, { key, at = Date.now() }) {
   let isNowhere = isAlone && !!row && isUnsent(row);
   // A late copy of a settled record could outlast its end, and hide a message that the node has refused to erase.
   const isSettled = !row && !!withdrawalOf(data, key)?.settledAt;
+  // The write of that record can still wait for space.
+  if (isSettled) await data.idle;
   // Without a row, the message has been sent since the application has shown it.
-  const isStored = isSettled || (await withdraw(data, row ?? { conv, cid: key, at }, { isNowhere }));
+  const isStored = isSettled ? !data.isClosed : await withdraw(data, row ?? { conv, cid: key, at }, { isNowhere });
   if (!isStored || data !== chat.data) return false;
   if (!isAlone) isNowhere = await askLeader(chat, row?.cid ?? key);
   // The encryption keeps a copy of the text. A message that turns up needs it.
