@@ -107,6 +107,7 @@
 //! (`features/groups/access.rs`, `features/groups/link_terms.rs`). Both changes are entries.
 //! Receipts name the messages from before all other members (`features/groups/receipts.rs`).
 //! Mentions and replies can pass a mute (`features/settings/mutes.rs`, `features/own_messages.rs`).
+//! Mailboxes record which browsers report their looks (`features/push/mod.rs`).
 //!
 //! # Adding a level
 //!

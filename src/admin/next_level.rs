@@ -50,6 +50,7 @@ const FEATURES: [(u8, &[&str]); 5] = [
             "group links for new accounts",
             "calls, pins and timers for admins only",
             "notifications of mentions in muted groups",
+            "fewer pushes for phones that are offline",
         ],
     ),
 ];

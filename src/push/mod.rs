@@ -60,7 +60,7 @@ pub type Notifier = Arc<dyn Fn(Notice) + Send + Sync>;
 pub fn start(settings: &Settings) -> Result<Notifier, BadAddress> {
     let send = dispatcher::start(Target::Operator(Box::new(webhook::Service::new(settings)?)));
     Ok(Arc::new(move |notice| {
-        if notice.services != Services::Browser {
+        if matches!(notice.services, Services::Both | Services::Operator) {
             send(notice);
         }
     }))

@@ -43,7 +43,9 @@ const TOPIC: HeaderName = HeaderName::from_static("topic");
 
 /// Push services that do not throttle pushes with a topic. Google passes 20 such pushes to a device,
 /// and then one in three minutes.
-const TAKE_TOPICS: [&str; 2] = ["updates.push.services.mozilla.com", "web.push.apple.com"];
+const TAKE_TOPICS: [&str; 2] = ["updates.push.services.mozilla.com", APPLE];
+/// Push service of Safari. An iPhone sounds for each push, even for one without news.
+const APPLE: &str = "web.push.apple.com";
 
 type Connector = HttpsConnector<HttpConnector<Resolver>>;
 
@@ -96,6 +98,8 @@ struct Push<'a> {
     subscription: &'a str,
     /// Conversation of a message, whose newest push can replace the waiting ones.
     replaces: Option<&'a Conversation>,
+    /// Whether the browser announces all unread conversations at each push.
+    causes_look: bool,
     kept: Duration,
     body: Vec<u8>,
 }
@@ -108,7 +112,8 @@ impl<'a> Push<'a> {
             None => (Some(&notice.conv), KEPT),
         };
         let subscription = notice.subscription.as_deref()?;
-        Some(Self { user: &notice.user, subscription, replaces, kept, body: body(notice)? })
+        let (user, causes_look) = (&notice.user, notice.services == Services::LookingBrowser);
+        Some(Self { user, subscription, replaces, causes_look, kept, body: body(notice)? })
     }
 }
 
@@ -183,7 +188,8 @@ impl WebPush {
     ) -> Result<TestResult, BadSubscription> {
         self.check(subscription)?;
         let body = serde_json::json!({"user": user.as_str(), "kind": "test"}).to_string().into();
-        let push = Push { user, subscription, replaces: None, kept: RING_LIFE, body };
+        let push =
+            Push { user, subscription, replaces: None, causes_look: false, kept: RING_LIFE, body };
         // A test has no slot in a queue, so it must not take a connection of one.
         let pool = Pool::new(self.connector.clone(), 1);
         Ok(match self.send(&pool, &push).await {
@@ -254,6 +260,10 @@ fn topic(endpoint: &Uri, auth: &[u8], push: &Push<'_>) -> Option<HeaderValue> {
     let conv =
         push.replaces.filter(|_| TAKE_TOPICS.iter().any(|it| it.eq_ignore_ascii_case(host)))?;
     let key = hmac::Key::new(hmac::HMAC_SHA256, auth);
-    let tag = hmac::sign(&key, format!("{}\n{conv}", push.user).as_bytes());
+    let subject = match push.causes_look && APPLE.eq_ignore_ascii_case(host) {
+        true => push.user.to_string(),
+        false => format!("{}\n{conv}", push.user),
+    };
+    let tag = hmac::sign(&key, subject.as_bytes());
     URL_SAFE_NO_PAD.encode(&tag.as_ref()[..24]).try_into().ok()
 }

@@ -264,7 +264,8 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(keys::batch::keys))
         .merge(keys::recovery::calls())
         .routes(routes!(turn::get))
-        .routes(routes!(push::mute))
+        .routes(routes!(push::mutes, push::mute))
+        .routes(routes!(push::look))
         .routes(routes!(push::test))
         .routes(routes!(previews::create))
 }

@@ -1,11 +1,11 @@
-//! Push: muted conversations, and test notifications for browsers.
+//! Push: muted conversations, the reports of service workers, and test notifications.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use actors::ids::{Conversation, GroupId, Timestamp};
+use actors::ids::{Conversation, DeviceId, Epoch, GroupId, Number, Timestamp};
 use actors::message::Refusal;
-use actors::packet::{Mute, MuteExceptMentions};
+use actors::packet::{ListMutes, Mute, MuteExceptMentions, ReportLook};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
@@ -15,10 +15,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use super::authentication::Authenticated;
+use super::authentication::{Authenticated, Caller};
 use super::{Rest, people};
 use crate::api::{Code, Problem, input};
-use crate::protocol::names;
+use crate::protocol::{names, schemas};
 use crate::push::{TestResult, WebPush};
 
 /// Maximum number of conversations in one request.
@@ -37,6 +37,35 @@ struct UpdateMutesRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<Vec<String>>)]
     except_mentions: Option<&'a RawValue>,
+}
+
+/// Muted conversations of the caller.
+#[derive(Serialize, ToSchema)]
+pub(super) struct MutesResponse {
+    /// End of the mute for each conversation, in milliseconds since the Unix epoch. It can have
+    /// passed.
+    #[schema(value_type = Object)]
+    until: BTreeMap<String, u64>,
+    /// Groups among `until` whose mute lets mentions and replies through.
+    except_mentions: Vec<String>,
+}
+
+/// Report of a service worker.
+#[derive(Deserialize, ToSchema)]
+struct ReportLookRequest<'a> {
+    /// Device whose subscription has had the push.
+    #[serde(borrow)]
+    #[schema(value_type = schemas::Device)]
+    device: Option<&'a RawValue>,
+    /// Newest entry of the caller's log that the browser has examined, such as `n` of the list of
+    /// conversations. The browser gets no more pushes for the messages up to it.
+    #[serde(borrow)]
+    #[schema(value_type = Option<u64>)]
+    n: Option<&'a RawValue>,
+    /// Epoch of the log that `n` belongs to. Required with `n`.
+    #[serde(borrow)]
+    #[schema(value_type = Option<schemas::Epoch>)]
+    epoch: Option<&'a RawValue>,
 }
 
 /// Browser that gets a test notification.
@@ -60,6 +89,25 @@ impl Rest {
     pub(crate) fn with_web_push(self, web_push: Option<Arc<WebPush>>) -> Self {
         Self { web_push, ..self }
     }
+}
+
+/// Lists the conversations about which the caller's browsers get no notifications.
+#[utoipa::path(
+    get,
+    path = "/v1/push/mutes",
+    operation_id = "list_mutes",
+    tag = "push",
+    responses((status = 200, description = "All mutes of the caller.", body = MutesResponse)),
+)]
+pub(super) async fn mutes(
+    State(rest): State<Arc<Rest>>,
+    Caller(user, _slot): Caller,
+) -> Result<Json<MutesResponse>, Problem> {
+    let all = rest.accounts.find(&user, ListMutes).await?.unwrap_or_default();
+    let until = all.iter().map(|(conv, until, _)| (conv.to_string(), until.0)).collect();
+    let excepted = all.iter().filter(|(_, _, has_exception)| *has_exception);
+    let except_mentions = excepted.map(|(conv, ..)| conv.to_string()).collect();
+    Ok(Json(MutesResponse { until, except_mentions }))
 }
 
 /// Stops or resumes the notifications of all the caller's browsers about conversations.
@@ -117,6 +165,42 @@ fn groups_among(
     names.and_then(|names| names.iter().map(group).collect()).ok_or_else(|| {
         Problem::field("except_mentions", "must be a list of groups that are in `until`")
     })
+}
+
+/// Reports that a browser has announced all unread conversations after a push.
+///
+/// From its first report on, a browser that stops reporting gets fewer pushes about busy groups.
+/// The report is no receipt, and does not change the caller's presence. It has no effect for a device
+/// without a push subscription, or below level 6.
+#[utoipa::path(
+    post,
+    path = "/v1/push/looks",
+    operation_id = "report_look",
+    tag = "push",
+    request_body(content = ReportLookRequest, example = json!({"device": "phone"})),
+    responses((status = 204, description = "The node has taken the report.")),
+)]
+pub(super) async fn look(
+    State(rest): State<Arc<Rest>>,
+    Authenticated(user): Authenticated,
+    request: Request<Body>,
+) -> Result<StatusCode, Problem> {
+    let (bytes, _permit) = rest.body(request).await?;
+    let ReportLookRequest { device, n, epoch } = input::object(&bytes)?;
+    let device = input::name("device", DeviceId::parse(&input::text("device", device)?))?;
+    let upto = n.map(|n| position(n, epoch)).transpose()?;
+    match rest.accounts.find(&user, ReportLook { device, upto }).await {
+        Ok(_) | Err(Refusal::Upgrading) => Ok(StatusCode::NO_CONTENT),
+        Err(refusal) => Err(refusal.into()),
+    }
+}
+
+/// Reads `n` and `epoch` of a report.
+fn position(n: &RawValue, epoch: Option<&RawValue>) -> Result<(Epoch, Number), Problem> {
+    let n = serde_json::from_str(n.get())
+        .map_err(|_| Problem::field("n", "must be a whole number that is not negative"))?;
+    let epoch = input::name("epoch", Epoch::parse(&input::text("epoch", epoch)?))?;
+    Ok((epoch, Number(n)))
 }
 
 /// Sends a test notification to a browser.

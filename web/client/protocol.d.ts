@@ -1551,6 +1551,14 @@ export type MessagesResponse = {
   trimmed?: number;
 };
 
+/** Muted conversations of the caller. */
+export type MutesResponse = {
+  /** Groups among `until` whose mute lets mentions and replies through. */
+  except_mentions: string[];
+  /** End of the mute for each conversation, in milliseconds since the Unix epoch. It can have passed. */
+  until: {};
+};
+
 /** Bot with its new link. */
 export type NewBotLink = NewLink & {
   /** The bot of the link. */
@@ -1775,6 +1783,16 @@ export type ReportDetails = ReportSummary & {
   comment: string;
   /** Messages as the reporter quotes them. */
   unverified_messages: ReportedMessage[];
+};
+
+/** Report of a service worker. */
+export type ReportLookRequest = {
+  /** Device whose subscription has had the push. */
+  device: DeviceId;
+  /** Epoch of the log that `n` belongs to. Required with `n`. */
+  epoch?: Epoch | null;
+  /** Newest entry of the caller's log that the browser has examined, such as `n` of the list of conversations. The browser gets no more pushes for the messages up to it. */
+  n?: number | null;
 };
 
 /** Open report without its texts. */
@@ -2606,6 +2624,10 @@ export interface Calls {
   "GET /v1/profile": { given: {}; ok: HttpProfileResponse };
   /** Changes the caller's profile. */
   "PATCH /v1/profile": { given: UpdateProfileRequest; ok: HttpProfileResponse };
+  /** Reports that a browser has announced all unread conversations after a push. */
+  "POST /v1/push/looks": { given: ReportLookRequest; ok: void };
+  /** Lists the conversations about which the caller's browsers get no notifications. */
+  "GET /v1/push/mutes": { given: {}; ok: MutesResponse };
   /** Stops or resumes the notifications of all the caller's browsers about conversations. */
   "PATCH /v1/push/mutes": { given: UpdateMutesRequest; ok: void };
   /** Sends a test notification to a browser. */

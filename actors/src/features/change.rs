@@ -6,7 +6,7 @@ use super::contacts::Peers;
 use super::devices::{Devices, last_seen};
 use super::keys::KeyDirectory;
 use super::password::Password;
-use super::push::Subscriptions;
+use super::push::{self, Subscriptions};
 use super::reports::Reports;
 use super::settings::UserSettings;
 use super::sign_in::SignIn;
@@ -215,6 +215,8 @@ pub enum Change {
         /// Whether a device has reported the rollback. Such renewals are rate-limited.
         is_reported: bool,
     },
+    /// Records that a subscribed browser reports its looks. Since level 6.
+    AddLookingBrowser(DeviceId),
 }
 
 impl Change {
@@ -258,6 +260,7 @@ impl Change {
             Self::Standing(_) => level >= standing::LEVEL,
             Self::Bots { .. } => level >= bots::LEVEL,
             Self::Renew { .. } => level >= rollback::LEVEL,
+            Self::AddLookingBrowser(_) => level >= push::LOOKS_LEVEL,
             Self::Keys { call, .. } => level >= call.level(),
             Self::Uploaders { .. } | Self::FileCharge { .. } => level >= uploaders::LEVEL,
             Self::People(call) => level >= call.level(),
@@ -312,6 +315,7 @@ impl Features {
                 Subscriptions::apply(self, (device, subscription), now, events)?
             }
             Change::EndSubscription(subscription) => self.end_subscription(&subscription),
+            Change::AddLookingBrowser(device) => self.add_looking_browser(device),
             Change::Keys { call, .. } => KeyDirectory::apply(self, call, now, events)?,
             Change::SignIn { call, .. } => SignIn::apply(self, *call, now, events)?,
             Change::Uploaders { file, call, .. } => {

@@ -183,6 +183,7 @@ const PARTS: &[Part] = &[
     part!(forks),
     part!(settings.mention_exceptions),
     part!(own_messages),
+    part!(subscriptions.looking),
 ];
 
 impl Features {

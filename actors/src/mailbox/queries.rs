@@ -4,7 +4,7 @@ use super::cids::Cids;
 use super::log::Log;
 use super::rules::Mailbox;
 use super::shares::Shares;
-use crate::ids::{Conversation, Epoch, GroupId, MessageId, Number, Seq, Timestamp};
+use crate::ids::{Conversation, DeviceId, Epoch, GroupId, MessageId, Number, Seq, Timestamp};
 use crate::message::{Accepted, Send};
 use crate::mutant::{Mutant, is_planted};
 
@@ -58,6 +58,11 @@ impl Mailbox {
     /// Returns whether mentions and replies may pass one of the owner's mutes.
     pub(crate) fn excepts_any_mentions(&self) -> bool {
         !self.features.settings.mention_exceptions.is_empty()
+    }
+
+    /// Returns the subscribed devices that have reported a look.
+    pub(crate) fn looking_browsers(&self) -> &[DeviceId] {
+        self.features.looking_browsers()
     }
 
     /// Returns whether a message was erased.

@@ -6,7 +6,7 @@ use super::wire::{Handler, Reply, Wire, questions, views};
 use super::{GroupClaim, MessageClaim, Presence, Reserved, Signal, backup};
 use crate::directory;
 use crate::ids::{
-    Conversation, DeviceId, Epoch, GroupId, MessageId, NodeId, Number, SessionId, UserId,
+    Conversation, DeviceId, Epoch, GroupId, MessageId, NodeId, Number, SessionId, Timestamp, UserId,
 };
 use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
@@ -146,6 +146,9 @@ questions! {
     TrimmedChanges(Number): (after) => gaps::ListTrimmedChanges { after } -> Trimmed;
     Forks: {} => forks::ListForks {} -> Forks;
     GroupLink: {} => groups::GetGroupLink {} -> GroupLink;
+    Mutes: {} => settings::ListMutes {} -> Mutes;
+    Look { device: DeviceId, upto: Option<(Epoch, Number)> }:
+        { device, upto } => push::ReportLook { device, upto };
 }
 
 // Each of these requests takes a part of the reply to a row above.
@@ -310,6 +313,8 @@ pub enum Answer {
     Receipts(Vec<group::Receipts>),
     /// Title and link of a group. Since level 6.
     GroupLink(Box<(Box<str>, Option<group::LinkState>)>),
+    /// End of each mute, and whether mentions and replies pass it. Since level 6.
+    Mutes(Vec<(Conversation, Timestamp, bool)>),
 }
 
 impl Answer {

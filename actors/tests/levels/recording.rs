@@ -403,6 +403,7 @@ fn all_commands(level: u8, shards: &[Shard]) -> Batch {
     if level > 1 {
         changes.extend(access_calls().map(call));
         changes.push(Change::Subscribe { device: device.clone(), subscription: Some("{}".into()) });
+        changes.extend((level >= 6).then(|| Change::AddLookingBrowser(device.clone())));
         changes.push(Change::EndSubscription("{}".into()));
     }
     changes.extend(people.map(Change::People));

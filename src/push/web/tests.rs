@@ -161,6 +161,20 @@ async fn only_messages_have_a_topic_and_only_at_services_that_do_not_throttle_it
     }
 }
 
+#[tokio::test]
+async fn apple_keeps_one_push_for_all_conversations_of_a_browser_that_looks() {
+    let topic = |host: &str, from: &str| {
+        let (web, _ended) = WebPush::new(settings(&[host])).unwrap();
+        let subscription = Some(subscription(&format!("https://{host}/b0b")).into());
+        let services = Services::LookingBrowser;
+        let notice = Notice { subscription, services, ..notice("bob", from, 5) };
+        let request = web.request(&Push::of(&notice, RING_LIFE).unwrap(), &web.keys[0]).unwrap();
+        request.headers()["topic"].clone()
+    };
+    let is_shared = |host| topic(host, "ann") == topic(host, "cat");
+    assert!(is_shared("web.push.apple.com") && !is_shared("updates.push.services.mozilla.com"));
+}
+
 #[test]
 fn a_browser_gets_only_notices_that_it_shows() {
     let takes = |notice: Notice| WebPush::takes(&notice, Timestamp(100));

@@ -243,6 +243,8 @@ async fn mentions_and_replies_pass_a_mute_that_excepts_them() {
         let reply = web::call(Method::PATCH, &mutes, Some(&bob.token), Some(&body)).await;
         assert_eq!(reply.unwrap().status, 204);
     }
+    let listed = web::call(Method::GET, &mutes, Some(&bob.token), None).await.unwrap().body;
+    assert_eq!(listed, json!({"until": until, "except_mentions": [conv]}));
 
     let mut a = Socket::login(&url, &ann.token, "phone").await;
     let mut write = async |cid: &str, field: &str, value: Value| {
@@ -292,6 +294,37 @@ async fn a_muted_conversation_causes_no_push_and_a_test_causes_one() {
     assert_eq!(test("{}".to_owned()).await["field"], "subscription");
     let limited = || async { (test(String::new()).await["limit"] == "push_tests").then_some(()) };
     without_pause("tests should reach their limit", limited).await;
+}
+
+#[tokio::test]
+async fn a_look_spares_the_pushes_that_it_covers_and_is_neither_receipt_nor_presence() {
+    let (service, browser) = (Service::start(), Browser::new());
+    let hosts = format!("web_hosts = [\"{}\"]", service.address);
+    let settings = format!("[push]\nweb = true\npush_after = \"3s\"\n{hosts}");
+    let cluster = Cluster::with(ROOKERY, 1, &settings).await;
+    let (ann, bob, url) = (cluster.user("ann").await, cluster.user("bob").await, cluster.url("a"));
+    let cem = cluster.user("cem").await;
+    visit(&url, &bob, Some(&browser.subscription(&format!("{}/bob", service.address)))).await;
+    let call = async |user: &User, method, path: &str, body: Option<Value>| {
+        let url = format!("{url}/v1/{path}");
+        web::call(method, &url, Some(&user.token), body.as_ref()).await.unwrap()
+    };
+    let look = async |body| call(&bob, Method::POST, "push/looks", Some(body)).await;
+    assert_eq!(look(json!({"device": "web", "n": 1})).await.body["field"], "epoch");
+    assert_eq!(look(json!({"device": "web"})).await.status, 204);
+    let list = call(&bob, Method::GET, "conversations", None).await.body;
+
+    let mut a = Socket::login(&url, &ann.token, "phone").await;
+    a.send(&bob.conv(), "m1", "hello").await;
+    let n = list["n"].as_u64().unwrap() + 1;
+    assert_eq!(look(json!({"device": "web", "n": n, "epoch": list["epoch"]})).await.status, 204);
+    Socket::login(&url, &cem.token, "phone").await.send(&bob.conv(), "m2", "hello").await;
+    assert_eq!(browser.open(&service.next("/bob", 0).await.body)["conv"], cem.conv());
+
+    let chat = &call(&ann, Method::GET, "conversations", None).await.body["conversations"][0];
+    assert_eq!((&chat["delivered"], &chat["read"]), (&json!(0), &json!(0)));
+    let watched = a.request("watch", json!({"users": [bob.name]})).await.unwrap();
+    assert_eq!(watched["presence"][0]["online"], false);
 }
 
 /// Opens a socket whose client reports its attention.

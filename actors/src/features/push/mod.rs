@@ -1,14 +1,21 @@
 //! Push subscriptions: addresses at which the owner's browsers receive notifications (RFC 8030).
 //!
 //! A subscription is the JSON text of a browser. Only the sender of notifications reads it.
+//!
+//! From level 6 on, a browser can report *looks*: at each push, its service worker announces all
+//! unread conversations. The first report is stored with the subscription, so that the leader knows
+//! which browsers need only some of their pushes (`shard/leader/push/backoff.rs`).
 
 use serde::{Deserialize, Serialize};
 
 use super::change::Change;
 use super::{Applied, Events, Feature, Features, Now};
 use crate::features::request::{propose, reply, requests};
-use crate::ids::DeviceId;
+use crate::ids::{DeviceId, Epoch, Number};
 use crate::message::Refusal;
+
+/// First level at which browsers report their looks.
+pub(crate) const LOOKS_LEVEL: u8 = 6;
 
 requests! {
     /// Replaces the push subscription of a device. `None` ends it.
@@ -24,33 +31,54 @@ requests! {
     /// Ends a push subscription that its push service does not know.
     EndSubscription { subscription: Box<str> } -> (), to User, level 2,
         |_| propose(Change::EndSubscription(subscription));
+
+    /// Reports that a browser has announced the unread messages, up to an entry if that is known.
+    ReportLook { device: DeviceId, upto: Option<(Epoch, Number)> } -> (), to User,
+        level LOOKS_LEVEL;
 }
 
 /// Push subscription of each device that has one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(crate) struct Subscriptions(Vec<(DeviceId, Box<str>)>);
+pub(crate) struct Subscriptions {
+    texts: Vec<(DeviceId, Box<str>)>,
+    /// Devices among these that have reported a look. Stored separately.
+    #[serde(skip)]
+    pub(super) looking: Vec<DeviceId>,
+}
 
 impl Subscriptions {
     /// Returns the devices that have a subscription.
     pub(crate) fn devices(&self) -> impl Iterator<Item = &DeviceId> {
-        self.0.iter().map(|(device, _)| device)
+        self.texts.iter().map(|(device, _)| device)
     }
 
     fn get(&self, device: &DeviceId) -> Option<&str> {
-        self.0.iter().find(|(of, _)| of == device).map(|(_, subscription)| &**subscription)
+        self.texts.iter().find(|(of, _)| of == device).map(|(_, subscription)| &**subscription)
     }
 
     fn replace(&mut self, device: DeviceId, subscription: Option<Box<str>>) {
         // A browser that gets another device name keeps its subscription.
-        self.0.retain(|(of, known)| *of != device && Some(known) != subscription.as_ref());
-        self.0.reserve_exact(1);
-        self.0.extend(subscription.map(|subscription| (device, subscription)));
+        self.texts.retain(|(of, known)| *of != device && Some(known) != subscription.as_ref());
+        self.texts.reserve_exact(1);
+        self.texts.extend(subscription.map(|subscription| (device, subscription)));
+        self.forget_looks();
+    }
+
+    fn end(&mut self, subscription: &str) {
+        self.texts.retain(|(_, known)| **known != *subscription);
+        self.forget_looks();
     }
 
     /// Ends the subscriptions of all devices that do not match.
     pub(crate) fn retain_devices(&mut self, matches: impl Fn(&DeviceId) -> bool) {
-        self.0.retain(|(device, _)| matches(device));
+        self.texts.retain(|(device, _)| matches(device));
+        self.forget_looks();
+    }
+
+    /// Forgets the looks of the devices without a subscription.
+    fn forget_looks(&mut self) {
+        self.looking.retain(|device| self.texts.iter().any(|(of, _)| of == device));
     }
 }
 
@@ -62,7 +90,7 @@ impl Features {
 
     /// Returns whether any device has a push subscription.
     pub(crate) const fn has_subscriptions(&self) -> bool {
-        !self.subscriptions.0.is_empty()
+        !self.subscriptions.texts.is_empty()
     }
 
     /// Replaces the push subscription of a device. `None` ends it.
@@ -79,9 +107,22 @@ impl Features {
         Ok(())
     }
 
+    /// Returns the subscribed devices that have reported a look.
+    pub(crate) fn looking_browsers(&self) -> &[DeviceId] {
+        &self.subscriptions.looking
+    }
+
+    /// Records that a subscribed device reports its looks.
+    pub(crate) fn add_looking_browser(&mut self, device: DeviceId) {
+        if self.subscription(&device).is_some() && !self.looking_browsers().contains(&device) {
+            self.subscriptions.looking.reserve_exact(1);
+            self.subscriptions.looking.push(device);
+        }
+    }
+
     /// Ends a subscription that its push service does not know. A newer one stays.
     pub(super) fn end_subscription(&mut self, subscription: &str) {
-        self.subscriptions.0.retain(|(_, known)| **known != *subscription);
+        self.subscriptions.end(subscription);
         self.forget_unsubscribed();
     }
 }
@@ -99,8 +140,10 @@ impl Feature for Subscriptions {
     }
 
     fn weight(&self) -> usize {
-        let texts = self.0.iter().map(|(_, subscription)| subscription.len());
-        texts.sum::<usize>() + self.0.capacity() * size_of::<(DeviceId, Box<str>)>()
+        let texts = self.texts.iter().map(|(_, subscription)| subscription.len());
+        texts.sum::<usize>()
+            + self.texts.capacity() * size_of::<(DeviceId, Box<str>)>()
+            + size_of_val(self.looking.as_slice())
     }
 }
 
@@ -170,8 +213,26 @@ mod tests {
     }
 
     #[test]
+    fn a_browser_counts_as_looking_as_long_as_it_has_a_subscription() {
+        let mut mailbox = mailbox();
+        for name in ["phone", "phone", "laptop", "tv", "unknown"] {
+            mailbox.features.add_looking_browser(device(name));
+        }
+        mailbox.subscribe(device("phone"), Some("renewed".into())).unwrap();
+        assert_eq!(mailbox.looking_browsers(), ["phone", "laptop", "tv"].map(device));
+        mailbox.subscribe(device("phone"), None).unwrap();
+        mailbox.features.end_subscription("of laptop");
+        mailbox.remove_device(&device("tv"), NOW, &mut Vec::new()).unwrap();
+        assert_eq!(mailbox.looking_browsers(), []);
+    }
+
+    #[test]
     fn a_checkpoint_has_the_subscriptions() {
-        for mut mailbox in [mailbox(), Mailbox::new(UserId::parse("ann").unwrap(), Epoch(1))] {
+        let mut looking = mailbox();
+        looking.features.add_looking_browser(device("tv"));
+        for mut mailbox in
+            [mailbox(), looking, Mailbox::new(UserId::parse("ann").unwrap(), Epoch(1))]
+        {
             let changes = checkpoint::save(&mut mailbox, &mut CheckpointIndex::default(), NEWEST);
             let head: Vec<_> =
                 changes.puts.iter().filter(|(key, _)| checkpoint::head_of(key).is_some()).collect();

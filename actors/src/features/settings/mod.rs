@@ -92,6 +92,10 @@ requests! {
         }
     };
 
+    /// Lists the end of each mute, and whether mentions and replies pass it.
+    ListMutes {} -> Vec<(Conversation, Timestamp, bool)>, to User,
+        level self::mutes::EXCEPTIONS_LEVEL, |view| reply(view.account()?.all_mutes());
+
     /// Checks whether the user `by` can add the owner to a group.
     MayAdd { by: UserId } -> (), to User, level privacy::LEVEL;
 }

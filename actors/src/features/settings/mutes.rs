@@ -95,6 +95,16 @@ impl Features {
         mutes.iter().all(|(conv, end)| self.muted_until(conv) == *end)
     }
 
+    /// Returns the end of each mute, and whether mentions and replies pass it.
+    pub(super) fn all_mutes(&self) -> Vec<(Conversation, Timestamp, bool)> {
+        let has_exception = |conv: &Conversation| match conv {
+            Conversation::Group(group) => self.mentions_excepted_until(group) > Timestamp(0),
+            Conversation::User(_) => false,
+        };
+        let mutes = self.settings.mutes.0.iter();
+        mutes.map(|(conv, until)| (conv.clone(), *until, has_exception(conv))).collect()
+    }
+
     /// Returns the end of a group's mute, if mentions and replies pass it. Otherwise 0.
     pub(crate) fn mentions_excepted_until(&self, group: &GroupId) -> Timestamp {
         let until = self.settings.mention_exceptions.0.get(group).copied();

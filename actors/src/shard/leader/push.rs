@@ -7,11 +7,13 @@
 //!           time plus one tick, unless `block_filter` must fetch messages. Urgent messages do not
 //!           wait (`urgent`), nor do calls (`rings`). Browsers hear of newer messages without these
 //!           pauses, and before the configured time if nobody is present (`prompt`). Mentions
-//!           and replies can pass a mute (`mentions`).
+//!           and replies can pass a mute (`mentions`). A browser that has stopped looking hears
+//!           less often of busy groups (`backoff`).
 //! Never     names a sender, contains message text, or reports a blocked user (`block_filter`).
 //! Fails by  forgetting. The next leader checks the users with unacknowledged messages. A repeated
 //!           notification has the same entry number.
 
+mod backoff;
 mod block_filter;
 mod mentions;
 mod notices;
@@ -26,7 +28,7 @@ use std::time::Duration;
 
 use super::pending_cursors::PendingCursors;
 use super::{Output, ShardLeader, Source};
-use crate::ids::{Conversation, DeviceId, Number, Timestamp, UserId, millis};
+use crate::ids::{Conversation, DeviceId, Epoch, Number, Timestamp, UserId, millis};
 use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{DeviceInfo, Entry, EntryKind};
@@ -140,6 +142,7 @@ pub(super) struct PushScheduler {
     waits: block_filter::Waits,
     senders: block_filter::Senders,
     mentions: mentions::Mentions,
+    backoff: backoff::Backoff,
 }
 
 impl PushScheduler {
@@ -185,7 +188,40 @@ impl PushScheduler {
         now: Duration,
     ) {
         self.senders.note(user, mailbox, cache, span, now);
-        self.mentions.note(user, mailbox, cache, span, now);
+        let may_hold = self.backoff.may_hold(user, mailbox);
+        self.mentions.note(user, mailbox, cache, span, may_hold, now);
+    }
+
+    /// Returns the messages to fetch before a span is checked. Empty if the check must not wait.
+    fn missing(
+        &mut self,
+        user: &UserId,
+        mailbox: &Mailbox,
+        cache: &GroupMessageCache,
+        span: Span,
+        now: Duration,
+    ) -> Vec<MessageRange> {
+        let reads_messages = mailbox.blocks_anybody()
+            || mentions::awaits_mentions(mailbox, span)
+            || self.backoff.may_hold(user, mailbox);
+        if reads_messages {
+            self.waits.missing(user, mailbox, cache, span, now)
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Records the report of a browser. An entry of another epoch, or beyond the log, is ignored.
+    pub(super) fn looked(
+        &mut self,
+        user: &UserId,
+        mailbox: &Mailbox,
+        device: &DeviceId,
+        upto: Option<(Epoch, Number)>,
+    ) {
+        let upto =
+            upto.filter(|(epoch, n)| *epoch == mailbox.epoch() && *n <= mailbox.log().head());
+        self.backoff.looked((user.clone(), device.clone()), upto);
     }
 
     /// Examines new entries while they are in memory, and schedules their prompt notifications.
@@ -226,10 +262,11 @@ impl PushScheduler {
         }
         self.forget(now);
         self.scan(state, now, out);
+        self.release_held(state, cursors, cache, now, out);
         for _ in 0..AT_ONCE {
             let Some((user, check)) = self.take_due(now) else { return };
             if let Some(mailbox) = state.mailbox(&user) {
-                let missing = self.waits.missing(&user, mailbox, cache, check.span, now);
+                let missing = self.missing(&user, mailbox, cache, check.span, now);
                 if missing.is_empty() {
                     let notices = self.look(&user, mailbox, cursors, cache, check, now);
                     send(mailbox, cache, notices, out);
@@ -240,6 +277,29 @@ impl PushScheduler {
             } else if let Some(chunks) = state.cold(&user) {
                 out.push(Output::Load(user.clone(), chunks));
                 self.mark(user, check, now + self.step());
+            }
+        }
+    }
+
+    /// Sends the notifications that `backoff` has held until now.
+    fn release_held(
+        &mut self,
+        state: &State,
+        cursors: &PendingCursors,
+        cache: &GroupMessageCache,
+        now: Duration,
+        out: &mut Vec<Output>,
+    ) {
+        for _ in 0..AT_ONCE {
+            let Some((user, device)) = self.backoff.take_due(now) else { return };
+            if let Some(mailbox) = state.mailbox(&user) {
+                let info =
+                    cursors.reachable(&user, mailbox).into_iter().find(|it| it.device == device);
+                let notice = info.and_then(|it| self.backoff.release(&user, mailbox, &it, now));
+                send(mailbox, cache, notice.into_iter().collect(), out);
+            } else if let Some(chunks) = state.cold(&user) {
+                out.push(Output::Load(user.clone(), chunks));
+                self.backoff.postpone((user, device), now + self.step());
             }
         }
     }
@@ -349,6 +409,7 @@ impl PushScheduler {
                 notices.push(notice);
             }
         }
+        self.back_off(mailbox, span.last, &mut notices, now);
         self.mentions.let_through(mailbox, span.last, &mut notices);
         notices
     }
@@ -411,6 +472,7 @@ impl PushScheduler {
             self.forget_due = now + FORGOTTEN_AFTER / 20;
             self.last_notices.retain(|_, last| now < last.at + FORGOTTEN_AFTER);
             self.urgent.forget(now);
+            self.backoff.forget(now);
             self.shown.forget(now.saturating_sub(FORGOTTEN_AFTER));
             let kept_for = self.after.unwrap_or_default() + LONGEST_PAUSE * (REMINDERS_MAX + 2);
             self.senders.forget(now.saturating_sub(kept_for));
@@ -498,6 +560,16 @@ fn send(mailbox: &Mailbox, cache: &GroupMessageCache, notices: Vec<Notice>, out:
             notice.kind = what.and_then(|what| what.kind()).cloned();
             notice.sender = sender_of(&entries).unwrap_or(notice.sender);
             notice.urgent = entries.first().is_some_and(|entry| entry.what.is_urgent());
+        }
+        if notice.services != Services::Operator
+            && mailbox.looking_browsers().contains(&notice.device)
+        {
+            let services = Services::LookingBrowser;
+            out.push(Output::Wake(Box::new(Notice { services, ..notice.clone() })));
+            if notice.services == Services::Browser {
+                continue;
+            }
+            notice.services = Services::Operator;
         }
         out.push(Output::Wake(Box::new(notice)));
     }

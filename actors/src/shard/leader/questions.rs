@@ -134,6 +134,19 @@ handlers! {
         at.out.push(Output::EraseDevice(at.user.clone(), request.device, request.order));
         Ok(Some(()))
     };
+    ReportLook: |at, request| {
+        at.view().since(request.level())?.account()?;
+        let packet::ReportLook { device, upto } = request;
+        let mailbox = at.replica.state().mailbox(&at.user).ok_or(Failure::Unknown)?;
+        if mailbox.subscription(&device).is_none() {
+            return Ok(Some(()));
+        }
+        at.leader.push.looked(&at.user, mailbox, &device, upto);
+        if mailbox.looking_browsers().contains(&device) {
+            return Ok(Some(()));
+        }
+        at.change(Change::AddLookingBrowser(device), Box::new(|_| Ok(Answer::Done)))
+    };
     ListUsers: |at, request| Ok(Some(at.state().user_page(request.after.as_ref(), request.limit)));
     ListMailboxes: |at, request| {
         at.view().since(request.level())?;

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Span;
-use super::mentions::awaits_mentions;
 use crate::ids::{Conversation, GroupId, Number, UserId};
 use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
@@ -33,7 +32,7 @@ const SENDERS_MAX: usize = 50_000;
 pub(super) struct Waits(BTreeMap<(UserId, Number), Duration>);
 
 impl Waits {
-    /// Returns the messages to fetch before a span is checked. Empty if the check must not wait.
+    /// Returns the messages of a span that are not cached. Empty if the check must not wait.
     pub(super) fn missing(
         &mut self,
         user: &UserId,
@@ -42,8 +41,7 @@ impl Waits {
         span: Span,
         now: Duration,
     ) -> Vec<MessageRange> {
-        let reads_messages = mailbox.blocks_anybody() || awaits_mentions(mailbox, span);
-        if !reads_messages || span.after >= span.last || self.0.len() >= WAITS_MAX {
+        if span.after >= span.last || self.0.len() >= WAITS_MAX {
             return Vec::new();
         }
         let mut entries = read(mailbox, cache, span.after, span.last);

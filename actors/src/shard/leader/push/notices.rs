@@ -48,4 +48,6 @@ pub enum Services {
     Operator,
     /// Only the browser's service: the operator's gets a notification after its pause.
     Browser,
+    /// Only the service of a browser that announces all unread conversations at each push.
+    LookingBrowser,
 }

@@ -115,6 +115,7 @@ impl PushScheduler {
                 }
             }
         }
+        self.back_off(mailbox, span.last, &mut notices, now);
         self.mentions.let_through(mailbox, span.last, &mut notices);
         notices
     }
@@ -146,7 +147,7 @@ impl ShardLeader {
         for _ in 0..AT_ONCE {
             let Some(check) = push.prompt.as_mut().and_then(|it| it.take_due(now)) else { return };
             let Some(mailbox) = state.mailbox(&check.user) else { continue };
-            let missing = push.waits.missing(&check.user, mailbox, cache, check.span, now);
+            let missing = push.missing(&check.user, mailbox, cache, check.span, now);
             if missing.is_empty() {
                 let devices = self.cursors.reachable(&check.user, mailbox);
                 let connected = connected(&check.user);

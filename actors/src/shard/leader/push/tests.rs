@@ -1,5 +1,6 @@
 //! Push notification tests: delays, pauses and reminders for one mailbox.
 
+mod backoff;
 mod device_states;
 mod dormant;
 mod mentions;
@@ -143,6 +144,11 @@ impl Bench {
 
     fn tick(&mut self) {
         self.push.forget(self.now);
+        while let Some((user, device)) = self.push.backoff.take_due(self.now) {
+            let info = self.mailbox.devices().into_iter().find(|it| it.device == device).unwrap();
+            let notice = self.push.backoff.release(&user, &self.mailbox, &info, self.now);
+            self.notices.extend(notice.map(|notice| (notice, self.now)));
+        }
         while let Some((user, check)) = self.push.take_due(self.now) {
             let cursors = PendingCursors::default();
             let notices =
@@ -240,10 +246,10 @@ fn a_check_waits_briefly_for_the_senders_of_uncached_messages() {
     let (group, by) = (club(), user("ann"));
     bench.hear(&EntryKind::Group { group, seq: Seq(1), at: CREATED_AT, by, news });
     bench.post("eve", Seq(2), true);
-    let (mut waits, empty) = (block_filter::Waits::default(), GroupMessageCache::default());
+    let (mut push, empty) = (PushScheduler::default(), GroupMessageCache::default());
     let span = Span { after: Number(1), last: Number(2) };
     let mut missing = |bench: &Bench, cache: &GroupMessageCache, now| {
-        waits.missing(&user("bob"), &bench.mailbox, cache, span, now)
+        push.missing(&user("bob"), &bench.mailbox, cache, span, now)
     };
     assert_eq!(missing(&bench, &empty, TICK), [], "nobody is blocked");
     bench.block("eve");

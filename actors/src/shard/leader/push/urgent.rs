@@ -82,7 +82,7 @@ impl ShardLeader {
                 return out.push(Output::UrgentRefused);
             };
             let span = Span { after: Number(n.0.saturating_sub(1)), last: n };
-            self.push.mentions.note(user, mailbox, &self.group_messages, span, now);
+            self.push.mentions.note(user, mailbox, &self.group_messages, span, false, now);
             self.push.mentions.let_through(mailbox, n, &mut notices);
             send(mailbox, &self.group_messages, notices, out);
         }

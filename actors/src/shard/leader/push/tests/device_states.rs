@@ -117,6 +117,21 @@ fn a_burst_causes_a_push_at_once_and_then_one_every_three_seconds() {
 }
 
 #[test]
+fn a_busy_group_gets_growing_pauses_while_no_look_is_reported() {
+    let mut scene = Scene::new(&[], &[]);
+    scene.bench.mailbox.features.add_looking_browser(device("phone"));
+    let news = Arc::new(News::Created { title: "Club".into(), users: vec![user("bob")] });
+    let (group, by) = (club(), user("ann"));
+    scene.bench.hear(&EntryKind::Group { group, seq: Seq(1), at: CREATED_AT, by, news });
+    for seq in 2..120 {
+        scene.bench.post("ann", Seq(seq), false);
+        scene.logged();
+        scene.pass(Duration::from_secs(1));
+    }
+    assert_eq!(scene.pushes, [0, 3_000, 6_000, 9_000, 24_000, 54_000, 114_000]);
+}
+
+#[test]
 fn the_service_of_the_operator_keeps_its_times() {
     let (mut prompt, mut plain) = (Scene::new(&[], &[]), Scene::new(&[], &[]));
     prompt.message("ann");

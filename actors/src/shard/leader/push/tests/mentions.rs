@@ -6,14 +6,14 @@ use crate::features::own_messages::OWN_MESSAGES_MAX;
 const FOR_EVER: Timestamp = Timestamp(u64::MAX);
 
 /// Bob with a subscribed phone, in a group that he has muted except for mentions.
-struct Club {
-    bench: Bench,
+pub(super) struct Club {
+    pub(super) bench: Bench,
     is_large: bool,
     seq: u64,
 }
 
 impl Club {
-    fn new(is_large: bool) -> Self {
+    pub(super) fn new(is_large: bool) -> Self {
         let mut bench = Bench::new(&["phone"]);
         bench.push.mentions.reader = Some(|client, user| client == user.as_str());
         bench.mailbox.subscribe(device("phone"), Some("of phone".into())).unwrap();
@@ -25,12 +25,18 @@ impl Club {
         all
     }
 
-    fn set(&mut self, call: people::Call) {
+    pub(super) fn set(&mut self, call: people::Call) {
         self.bench.mailbox.change_settings(call, &mut Vec::new()).unwrap();
     }
 
     /// Adds a message, and returns its number in the group and in the log. That is its id, too.
-    fn post(&mut self, from: &str, kind: &str, mention: &str, reply_to: Option<u64>) -> u64 {
+    pub(super) fn post(
+        &mut self,
+        from: &str,
+        kind: &str,
+        mention: &str,
+        reply_to: Option<u64>,
+    ) -> u64 {
         self.seq += 1;
         let (seq, kind) = (Seq(self.seq), Kind::parse(kind).unwrap());
         let reply_to = reply_to.map(|seq| MessageId(seq.into()));
@@ -57,12 +63,12 @@ impl Club {
         seq.0
     }
 
-    fn mention(&mut self, from: &str) -> u64 {
+    pub(super) fn mention(&mut self, from: &str) -> u64 {
         self.post(from, "text", "bob", None)
     }
 
     /// Lets the checks run. Returns the entries of which the phone hears.
-    fn pushed(&mut self) -> Vec<u64> {
+    pub(super) fn pushed(&mut self) -> Vec<u64> {
         self.bench.pass(2 * AFTER);
         let notices = std::mem::take(&mut self.bench.notices).into_iter().map(|(it, _)| it);
         let sent = notices.filter(|it| it.services != Services::Operator && it.muted_until.0 == 0);
@@ -70,7 +76,7 @@ impl Club {
     }
 }
 
-fn until(end: Timestamp) -> Vec<(Conversation, Timestamp)> {
+pub(super) fn until(end: Timestamp) -> Vec<(Conversation, Timestamp)> {
     vec![(Conversation::Group(club()), end)]
 }
 
