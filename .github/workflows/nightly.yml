@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [simulation, chaos, flips, properties, orders, walks, absences, fuzz, machines, audit, upgrades]
+        part: [simulation, chaos, flips, properties, orders, walks, absences, pushes, fuzz, machines, audit, upgrades]
         runner: [ubuntu-24.04]
         include:
           # No other check compiles for ARM64 before a release.

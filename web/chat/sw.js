@@ -1,6 +1,7 @@
 // Service worker: serves the files of the page without a network. Requests below `/v1` are never stored.
 
 import { ADDRESSES } from "./i18n/language.js";
+import { reportFirstLook } from "./notifications/look.js";
 import { showPush } from "./notifications/push-notification.js";
 import { renewSubscription } from "./notifications/subscription-renewal.js";
 import { performAction } from "./notifications/worker-actions.js";
@@ -40,7 +41,7 @@ const CLICK_WITHIN = 25_000;
 
 /**
  * Last click on a notification, for a page that listens too late: one that the click opens, which has no `tab` yet, or that
- * of a closed app, which iOS starts first.
+ * of a closed app, which iOS starts first, and at times without the given address.
  *
  * @type {{ tab?: string, request: object } | undefined}
  */
@@ -76,6 +77,12 @@ worker.addEventListener("message", (event) => {
     event.waitUntil(
       storeLanguage(data.language).catch(() => {
         // The device is offline, or the node has another version. The next visit tries again.
+      }),
+    );
+  if (data.subscribed)
+    event.waitUntil(
+      reportFirstLook(data.subscribed).catch(() => {
+        // The device is offline, or the node is older. The next push reports.
       }),
     );
   if (data.isStarted && clicked && (clicked.tab ?? event.source.id) === event.source.id) {
@@ -265,7 +272,7 @@ async function showConversation({ user, conv, isVideo }, answers) {
   const answer = answers ? { user, withCamera: !!isVideo, until } : undefined;
   const request = { open: conv, answer, until };
   const [chat] = await chatWindows();
-  clicked = chat || answer ? { tab: chat?.id, request } : undefined;
+  clicked = { tab: chat?.id, request };
   if (!chat) return void (await worker.clients.openWindow(`/chat/#${conv ?? ""}`));
   chat.postMessage(request);
   // iOS refuses this for an app that it has just started.

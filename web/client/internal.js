@@ -31,7 +31,7 @@ export { fileOf } from "./model/file.js";
 export { mayCall, maySend } from "./model/kinds.js";
 export { NICKNAME_MAX } from "./model/nickname.js";
 export { project } from "./model/projection.js";
-export { LATE_FILE, isEdit, isSilent, isUnencrypted, isUnreadable } from "./model/row.js";
+export { LATE_FILE, isEdit, isSilent, isUnencrypted, isUnreadable, timeOf } from "./model/row.js";
 export { statedSize } from "./model/stated-size.js";
 export { unreadOf } from "./model/summary.js";
 export { hasOriginal } from "./outbox/originals.js";

@@ -187,11 +187,12 @@ browserTest(
     });
     const notified = await notifiedBy(tab);
     await notified(() => lake.send("Not for the screen"));
-    assert.match((await eventually(() => shown(bob, group))).text, /^Lake \| \d new messages$/);
+    const ofTab = (await eventually(() => shown(bob, group))).text;
+    assert.match(ofTab, /^Lake \| \d new messages$/);
     await tab.close();
-    assert.doesNotMatch(await push(group, 7), /7/, "the tab has already told of these messages");
+    assert.equal(await push(group, 20), ofTab, "the tab has already told of these messages");
     await lake.send("Nor this one");
-    assert.equal(await push(group, 7), "Lake | 7 new messages");
+    assert.equal(await push(group, 20), "Lake | 8 new messages", "the node counts, and not the push");
     assert.equal(await push(toEve), "Eve | New message");
 
     await bob.goto(visit.url);

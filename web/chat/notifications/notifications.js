@@ -12,7 +12,8 @@ import { isSoundless, LANGUAGE_SETTING, SOUND_OFF, TEXT_HIDDEN } from "./notific
 import { copyPictures } from "./pictures.js";
 import { checkReachability, pushFaultOf, reachability, recordSubscription, REMEDIES } from "./reachability.js";
 import { showNotification, tidyTray } from "./tab-notification.js";
-import { closeInTray, READ_TAG, showBadge } from "./tray.js";
+import { isAnnounced, recordSeen } from "./tab-record.js";
+import { closeInTray, NOTE_TAG, showBadge } from "./tray.js";
 import { serveWorker } from "./worker-requests.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -34,6 +35,9 @@ const MESSAGE_MELODY = {
     [1_175, 0.11, 0.42],
   ],
 };
+
+/** Last subscription of which the service worker has heard. */
+let introduced = "";
 
 export function soundIsOn() {
   return localStorage.getItem(SOUND) !== "off";
@@ -67,6 +71,7 @@ export function startNotifications(chat) {
       if (isOnly && talk.conv.startsWith("u:")) talk.read();
       return;
     }
+    if (!isAttended() && (await isAnnounced(client, message))) return;
     const isSoundWanted = soundIsOn() && !isRequest(chat, talk.conv) && !isSoundless(message);
     // The sounds of a batch of messages would add up.
     if (isSoundWanted && performance.now() - lastSound.at > RING_MS)
@@ -77,6 +82,7 @@ export function startNotifications(chat) {
   followUnread(chat);
   reportMutes(client);
   keepTrayCurrent(client);
+  recordSeen(client);
   serveWorker(client);
   const checkPictures = copyPictures(client);
   reachability.subscribe(checkPictures);
@@ -91,7 +97,7 @@ export function startNotifications(chat) {
     if (state === "live") {
       subscribed();
       // A call that still rings does so in the tab.
-      void closeNotifications(({ tag, data }) => tag === READ_TAG || data?.rangAt !== undefined);
+      void closeNotifications(({ tag, data }) => tag === NOTE_TAG || data?.rangAt !== undefined);
     }
     if (state === "signed-out") {
       void closeNotifications(() => true);
@@ -185,6 +191,9 @@ async function subscribe(chat) {
   localStorage.setItem(SUBSCRIBED, owner);
   const text = JSON.stringify(subscription);
   await chat.ask("device.push", { subscription: text });
+  // Only the worker knows whether it reports its looks: it can be older than this page.
+  if (text !== introduced) active.postMessage({ subscribed: chat.me.value?.user });
+  introduced = text;
   recordSubscription(undefined);
   return text;
 }

@@ -3,7 +3,7 @@
 import { openConnection } from "../../client/internal.js";
 import { urlsOf } from "./answering-node.js";
 import { withDeadline } from "./deadline.js";
-import { databaseOf, readRows } from "./push-notification.js";
+import { databaseOf, readRows } from "./device-rows.js";
 
 /** Time for the renewal, in milliseconds. After a failure, the next visit subscribes. */
 const RENEW_WITHIN = 20_000;

@@ -7,8 +7,9 @@ import { openAddress } from "../ui/layers.js";
 import { fullName, fullTitle, isRequest } from "../ui/names.js";
 import { countText, linesOf, TEXT_HIDDEN } from "./notification-text.js";
 import { smallPicture } from "./pictures.js";
-import { ICONS, messageActions, READ_TAG, reviseTray, showInTray } from "./tray.js";
-import { bodyOf, LINES_MAX } from "./tray-rules.js";
+import { readAnnounced, recordNotification } from "./tab-record.js";
+import { canReplace, ICONS, messageActions, NOTE_TAG, reviseTray, showInTray } from "./tray.js";
+import { bodyOf, LINES_MAX, remainingLines } from "./tray-rules.js";
 
 /** @import { Client } from "../../client/internal.js" */
 /** @import { Chat, Conv, Message } from "../../client/rookery.js" */
@@ -35,22 +36,28 @@ export async function showNotification(chat, { conv, from, mid }, silent) {
   const nameOf = (/** @type {string} */ user) => fullName(chat, user);
   const { user } = chat;
   const isStranger = isRequest(chat, conv);
-  const lines = textIsShown(chat) && !isStranger ? linesOf(await unreadMessages(chat, conv), nameOf, user) : [];
+  const all = await unreadMessages(chat, conv);
+  const upTo = canReplace() ? 0 : (await readAnnounced(chat, conv)).upTo(conv);
+  const shown = all.filter(({ n = Infinity }) => n > upTo);
+  if (all.length && !shown.length) return;
+  const lines = textIsShown(chat) && !isStranger ? linesOf(shown.slice(-LINES_MAX), nameOf, user) : [];
   // The author may have deleted the message since its arrival.
   if (mid && (await chat.messages.find(conv, mid))?.erased) return;
   const conversation = chat.conversations.value.find((each) => each.conv === conv);
   const unread = conversation?.unread ?? 1;
   const title = conversation ? fullTitle(chat, conv) : nameOf(from);
+  const [n, epoch] = [all.at(-1)?.n, chat.data.position?.epoch];
   const options = {
-    body: isStranger ? t("Message request") : bodyOf(lines) || countText(unread),
+    body: isStranger ? t("Message request") : bodyOf(lines) || countText(canReplace() ? unread : shown.length),
     icon: pictureOf(chat, conv, from) || ICONS.icon,
     tag: conv,
     silent,
-    data: { user, conv, lines, unread, seq: chat.messages.summary(conv).received },
+    data: { user, conv, lines, unread, n, seq: chat.messages.summary(conv).received },
   };
   const registration = await navigator.serviceWorker?.getRegistration();
   if (registration?.active) {
     await showInTray(registration, title, { ...options, actions: isStranger ? [] : messageActions() });
+    if (n) await recordNotification(chat, conv, { n, epoch, unread });
     return tidyTray(chat, false);
   }
   const notification = new Notification(title, { ...ICONS, ...options });
@@ -75,7 +82,7 @@ export function showNotifiedChat(conv) {
  */
 export async function tidyTray(chat, isCurrent) {
   await reviseTray(await navigator.serviceWorker?.getRegistration(), async ({ tag, data }) => {
-    if (tag === READ_TAG) return false;
+    if (tag === NOTE_TAG) return false;
     if (tag !== data?.conv || (data.user ?? chat.user) !== chat.user) return true;
     const { conv, seq, lines = [] } = data;
     const { readUpTo } = chat.messages.summary(conv);
@@ -83,10 +90,10 @@ export async function tidyTray(chat, isCurrent) {
     if (isRead || seq <= readUpTo) return false;
     if (!lines.length) return true;
     if (!textIsShown(chat)) return false;
-    const left = [];
-    for (const line of /** @type {Line[]} */ (lines))
-      if (line.seq > readUpTo && !(line.mid && (await chat.messages.isGone(conv, line.mid)))) left.push(line);
-    return left;
+    const deleted = new Set();
+    for (const { mid } of /** @type {Line[]} */ (lines))
+      if (mid && (await chat.messages.isGone(conv, mid))) deleted.add(mid);
+    return remainingLines(lines, readUpTo, deleted, canReplace());
   });
 }
 
@@ -99,8 +106,7 @@ async function unreadMessages(chat, conv) {
   );
   const talk = chat.talk(conv);
   return (await messages.withRelations(rows))
-    .map(({ row, relations }) => ({ seq: row.seq, message: talk.project(row, relations) }))
+    .map(({ row, relations }) => ({ n: row.n, seq: row.seq, message: talk.project(row, relations) }))
     .filter(({ message }) => !message.erased && !message.blocked)
-    .slice(0, LINES_MAX)
     .reverse();
 }

@@ -1,4 +1,7 @@
 // Tray: the notifications and the badge that the browser shows, for tabs and for the service worker.
+//
+// WebKit replaces no notification by its tag, and ignores `close()` in a notification's first 30 seconds. There, each
+// notification about messages has only its new lines, and stays as it is until it is closed.
 
 import { t } from "../i18n/translation.js";
 import { bodyOf, isDuplicate } from "./tray-rules.js";
@@ -9,11 +12,21 @@ import { bodyOf, isDuplicate } from "./tray-rules.js";
 
 export const ICONS = { icon: "icon-192.png", badge: "badge.png" };
 
-/** Tag of the notification for a push whose messages are already read. */
-export const READ_TAG = "read";
+/** Tag of the notification for a push without news. */
+export const NOTE_TAG = "read";
 
 /** Time for which another tab can hold up a change of the tray, in milliseconds. The browser may have stopped that tab. */
 const TURN_WITHIN = 500;
+/** Age from which WebKit closes a notification, with a margin for the time that its display took. */
+const CLOSABLE_AFTER = 32_000;
+
+/** Ids of the notifications whose closing is going to be repeated. @type {Set<number>} */
+const closing = new Set();
+
+const userAgent = () => navigator.userAgent ?? "";
+
+/** Whether a notification takes the place of the earlier one with its tag. No browser tells that, and a trial would show. */
+export const canReplace = () => !/AppleWebKit/.test(userAgent()) || /Chrom(e|ium)\//.test(userAgent());
 
 /** A call has a tag of its own, so that it replaces no message. @param {string} conv */
 export const callTag = (conv) => `call ${conv}`;
@@ -29,6 +42,7 @@ export const callActions = () => [
 
 /**
  * Shows a notification in place of the earlier one with its tag. It makes a sound again, unless it is silent or a duplicate.
+ * Returns false if it is not shown, because its messages stand in notifications that cannot be replaced.
  *
  * @param {ServiceWorkerRegistration} registration @param {string} title @param {TrayOptions} options
  */
@@ -37,10 +51,13 @@ export const showInTray = (registration, title, options) =>
     const data = { ...options.data, shownAt: Date.now() };
     const earlier = await registration.getNotifications({ tag: options.tag });
     const twin = earlier.find((each) => isDuplicate(each.data, data));
-    if (!twin) return replace(registration, title, { ...options, data }, earlier);
+    if (!canReplace() && isAboutMessages(data))
+      return !twin && append(registration, title, { ...options, data }, earlier);
     // The notification of a tab knows at least as much as that of a push. Browsers demand that each push shows one.
-    const quiet = data.isPush ? optionsOf(twin) : { ...options, data };
-    await replace(registration, data.isPush ? twin.title : title, { ...quiet, silent: true }, earlier);
+    const kept = twin && data.isPush && !twin.data.isPush ? twin : undefined;
+    const shown = { ...(kept ? optionsOf(kept) : { ...options, data }), silent: options.silent || !!twin };
+    await replace(registration, kept?.title ?? title, shown, earlier);
+    return true;
   });
 
 /**
@@ -57,7 +74,7 @@ export async function reviseTray(registration, remainsOf) {
     for (const each of await registration.getNotifications()) {
       const lines = await remainsOf(each);
       if (lines === true) continue;
-      if (!lines || !lines.length) each.close();
+      if (!lines || !lines.length) close(registration, each);
       else if (lines.length < each.data.lines.length) {
         const data = { ...each.data, lines };
         await replace(registration, each.title, { ...optionsOf(each), body: bodyOf(lines), data, silent: true }, [
@@ -95,15 +112,65 @@ export async function showBadge(unread) {
   });
 }
 
-/** @param {ServiceWorkerRegistration} registration @param {string} title @param {TrayOptions} options @param {Notification[]} earlier */
-async function replace(registration, title, options, earlier) {
+/** @param {TrayData | null} data */
+const isAboutMessages = (data) => data?.unread !== undefined;
+
+/** Returns the id of the new notification. @param {ServiceWorkerRegistration} registration @param {string} title @param {TrayOptions} options */
+async function display(registration, title, options) {
   const id = Math.random();
   const icon = options.icon || ICONS.icon;
-  const all = { ...ICONS, ...options, icon, renotify: !options.silent, data: { ...options.data, id } };
+  const conv = options.data?.conv;
+  // iOS follows this address when a tap starts the app. Elsewhere, it would open another tab and skip `notificationclick`.
+  const link = conv && /iPhone|iPad/.test(userAgent()) ? { navigate: `${location.origin}/chat/#${conv}` } : {};
+  const all = { ...ICONS, ...options, ...link, icon, renotify: !options.silent, data: { ...options.data, id } };
   await registration.showNotification(title, all);
-  // Safari replaces nothing by itself.
+  return id;
+}
+
+/** @param {ServiceWorkerRegistration} registration @param {string} title @param {TrayOptions} options @param {Notification[]} earlier */
+async function replace(registration, title, options, earlier) {
+  const id = await display(registration, title, options);
   const same = earlier.length ? await registration.getNotifications({ tag: options.tag }) : [];
-  if (same.length > 1) for (const each of same) if (each.data?.id !== id) each.close();
+  // In WebKit, the earlier messages of a chat stay.
+  const isReplaced = (/** @type {Notification} */ { data }) =>
+    data?.id !== id && (canReplace() || !isAboutMessages(data));
+  if (same.length > 1) for (const each of same.filter(isReplaced)) close(registration, each);
+}
+
+/**
+ * Shows the lines that no earlier notification has. Returns false if there are none.
+ *
+ * @param {ServiceWorkerRegistration} registration @param {string} title @param {TrayOptions} options @param {Notification[]} earlier
+ */
+async function append(registration, title, options, earlier) {
+  const standing = new Set(earlier.flatMap(({ data }) => data?.lines ?? []).map(({ mid }) => mid));
+  const given = options.data?.lines ?? [];
+  const lines = given.filter(({ mid }) => !standing.has(mid));
+  if (given.length && !lines.length) return false;
+  await display(registration, title, {
+    ...options,
+    body: bodyOf(lines) || options.body,
+    data: { ...options.data, lines },
+  });
+  return true;
+}
+
+/**
+ * Closes a notification, and again when WebKit permits it. If the page or the worker ends before that, the next visit or
+ * push finds the notification outdated.
+ *
+ * @param {ServiceWorkerRegistration} registration @param {Notification} notification
+ */
+function close(registration, notification) {
+  notification.close();
+  const { id, shownAt = 0 } = notification.data ?? {};
+  const wait = Math.min(shownAt + CLOSABLE_AFTER - Date.now(), CLOSABLE_AFTER);
+  if (canReplace() || wait <= 0 || closing.has(id)) return;
+  closing.add(id);
+  setTimeout(() => {
+    closing.delete(id);
+    closeInTray(registration, ({ data }) => data?.id === id).catch(console.warn);
+  }, wait);
 }
 
 /**

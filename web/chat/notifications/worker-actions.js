@@ -3,7 +3,7 @@
 import { openConnection } from "../../client/internal.js";
 import { urlsOf } from "./answering-node.js";
 import { withDeadline } from "./deadline.js";
-import { readRows } from "./push-notification.js";
+import { readRows } from "./device-rows.js";
 import { listTray, optionsOf, showBadge, showInTray } from "./tray.js";
 
 /** @import { Connection, Conv } from "../../client/rookery.js" */
@@ -28,7 +28,8 @@ export async function performAction(registration, action, notification, findTabs
   );
   for (const tab of await findTabs()) tab.postMessage({ replaced: user });
   if (action !== "read") return;
-  if (!isDone) return showInTray(registration, notification.title, { ...optionsOf(notification), silent: true });
+  if (!isDone)
+    return void (await showInTray(registration, notification.title, { ...optionsOf(notification), silent: true }));
   const others = (await listTray(registration)).filter(({ data }) => data?.conv !== conv);
   await showBadge(others.reduce((sum, { data }) => sum + (data?.unread ?? 0), 0));
 }

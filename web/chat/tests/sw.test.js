@@ -50,7 +50,7 @@ function browser(languages = ["en-GB"], proxy = (answer) => answer) {
   };
   /** Shown notifications: title and options. @type {[title: string, options: { body: string, renotify: boolean, silent: boolean }][]} */
   const notices = [];
-  /** Visible notifications. As in Safari, none replaces another. @type {Set<any>} */
+  /** Visible notifications. None replaces another by itself. @type {Set<any>} */
   const tray = new Set();
   const registration = {
     async showNotification(/** @type {string} */ title, /** @type {any} */ options) {
@@ -340,4 +340,20 @@ test("a click on a notification reaches a page that starts later, and that refus
   await tell("notificationclick", { notification: { close() {}, data: { conv: "u:ann" } } });
   for (const source of [{ ...tab, id: "other" }, tab]) await tell("message", { data: { isStarted: true }, source });
   assert.deepEqual(heard, ["u:ann until 26000", "u:ann until 26000"]);
+});
+
+test("a tap that starts the app leads to its chat, even if iOS drops the address", async () => {
+  const { start, clients, notices } = browser();
+  clients.openWindow = async () => {};
+  const tell = start({}, { navigator: { languages: [], userAgent: "(iPhone) AppleWebKit/605.1.15" } });
+  await tell("push", { data: { json: () => ({ user: "bob", conv: "u:ann", unread: 1, kind: "message" }) } });
+  const [[, { navigate, data }]] = notices;
+  assert.equal(navigate, `${origin}/chat/#u:ann`);
+  await tell("notificationclick", { notification: { close() {}, data } });
+  const heard = [];
+  await tell("message", {
+    data: { isStarted: true },
+    source: { id: "new", postMessage: ({ open }) => heard.push(open) },
+  });
+  assert.deepEqual(heard, ["u:ann"]);
 });

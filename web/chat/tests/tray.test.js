@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bodyOf, isDuplicate } from "../notifications/tray-rules.js";
+import { bodyOf, isDuplicate, remainingLines } from "../notifications/tray-rules.js";
 
 test("each message takes one line, and earlier ones leave room for the newest", () => {
   const long = "👍🏽".repeat(60);
@@ -16,7 +16,31 @@ test("a tab and a push about the same message or ring are duplicates, in either 
   assert.ok(isDuplicate(tab, push) && isDuplicate(push, { ...tab, shownAt: 3_000 }));
   assert.ok(isDuplicate(tab, { ...push, seq: undefined }), "the node has not answered");
   assert.ok(!isDuplicate(tab, { ...push, seq: 6 }) && !isDuplicate(tab, { ...push, seq: undefined, unread: 3 }));
-  assert.ok(!isDuplicate(push, push) && !isDuplicate(tab, { ...push, shownAt: 60_000 }));
+  assert.ok(!isDuplicate(tab, { ...push, shownAt: 60_000 }));
   const ring = (shownAt) => isDuplicate({ conv: "u:ann", shownAt: 0 }, { conv: "u:ann", isPush: true, shownAt });
   assert.deepEqual([ring(2_000), ring(10_000)], [true, false]);
+});
+
+test("two pushes are duplicates only if their numbers show it", () => {
+  const push = { conv: "u:ann", isPush: true, unread: 2, shownAt: 0 };
+  assert.ok(!isDuplicate(push, push), "the user can have read the first two messages elsewhere");
+  assert.deepEqual(
+    [6, 7, 8].map((n) => isDuplicate({ ...push, n: 7 }, { ...push, n })),
+    [true, true, false],
+  );
+});
+
+test("a notification that cannot be replaced stays whole or goes whole", () => {
+  const lines = [1, 2, 3].map((seq) => ({ seq, mid: `m${seq}` }));
+  const left = (readUpTo, ...deleted) =>
+    [true, false].map((canReplace) => remainingLines(lines, readUpTo, new Set(deleted), canReplace).length);
+  assert.deepEqual(
+    [left(0), left(1), left(3), left(0, "m2")],
+    [
+      [3, 3],
+      [2, 3],
+      [0, 0],
+      [2, 0],
+    ],
+  );
 });

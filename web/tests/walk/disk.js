@@ -2,7 +2,8 @@
 
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
 
-const textOf = (key) => key.join("\0");
+/** An array in a key is larger than all texts. */
+const textOf = (key) => key.map((part) => (Array.isArray(part) ? "\uffff" : part)).join("\0");
 const tableOf = (text) => text.split("\0", 1)[0];
 
 /** Returns the index of the first row at or after a key. */
@@ -90,7 +91,7 @@ export class Disk {
     const snapshot = tab.work(database.last);
     void snapshot.then(() => (transaction.error ? transaction.onabort?.() : transaction.oncomplete?.()));
     const answer = (request, resultOf) => {
-      void snapshot.then((rows) => Object.assign(request, { result: resultOf(rows) }).onsuccess());
+      void snapshot.then((rows) => Object.assign(request, { result: resultOf(rows) }).onsuccess?.());
       return request;
     };
     const store = {
@@ -106,6 +107,7 @@ export class Disk {
           ),
         );
       },
+      getAllKeys: (range) => answer({}, (rows) => within(rows, range).map(({ key }) => key)),
       openKeyCursor(range) {
         readTable ??= tableOf(range.from);
         const request = { onsuccess() {} };

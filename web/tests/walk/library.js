@@ -15,8 +15,15 @@ const ENTRY = `
 const GLOBALS = `AbortController, AbortSignal, Blob, BroadcastChannel, Date, IDBKeyRange, Math, WebSocket, clearInterval, clearTimeout, console, crypto, fetch, indexedDB,
   localStorage, navigator, performance, sessionStorage, setInterval, setTimeout`;
 
-/** Bundles the sources of a folder. A `bug` replaces the text `from` in one `file` with `to`. Both can be lists. */
-export async function libraryOf(folder = WEB, bug = undefined, entry = ENTRY) {
+/**
+ * Bundles the sources of a folder. A `bug` replaces the text `from` in one `file` with `to`. Both can be lists.
+ * `globals` names further globals of the page, and `stubs` has the source of each module that is replaced.
+ */
+export async function libraryOf(folder = WEB, bug = undefined, entry = ENTRY, { globals = [], stubs = {} } = {}) {
+  const stub = ({ onLoad }) => {
+    for (const [file, contents] of Object.entries(stubs))
+      onLoad({ filter: new RegExp(`${file}$`) }, () => ({ contents }));
+  };
   const plant = ({ onLoad }) =>
     onLoad({ filter: new RegExp(`${bug.file}$`) }, async ({ path }) => {
       let contents = await readFile(path, "utf8");
@@ -29,7 +36,7 @@ export async function libraryOf(folder = WEB, bug = undefined, entry = ENTRY) {
   const { outputFiles } = await build({
     stdin: { contents: entry, resolveDir: folder },
     nodePaths: [join(WEB, "node_modules")],
-    plugins: bug ? [{ name: "bug", setup: plant }] : [],
+    plugins: [{ name: "stubs", setup: stub }, ...(bug ? [{ name: "bug", setup: plant }] : [])],
     bundle: true,
     write: false,
     format: "iife",
@@ -38,7 +45,10 @@ export async function libraryOf(folder = WEB, bug = undefined, entry = ENTRY) {
     define: { "import.meta.url": '"file:///"' },
     logLevel: "error",
   });
-  return new Function("globalThis", `const { ${GLOBALS} } = globalThis;\n${outputFiles[0].text}\nreturn library;`);
+  return new Function(
+    "globalThis",
+    `const { ${[GLOBALS, ...globals]} } = globalThis;\n${outputFiles[0].text}\nreturn library;`,
+  );
 }
 
 /** Returns the library of a release, by default of the last one. Undefined in a clone without that commit. */

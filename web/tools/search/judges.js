@@ -110,4 +110,5 @@ export const JUDGES = [
   webJudge("orders", "orders", 5),
   webJudge("walks", "walk", 45),
   webJudge("absences", "absences", 90),
+  webJudge("pushes", "pushes", 10),
 ];

@@ -1,0 +1,263 @@
+// Look: after a push, the service worker announces each unread chat that it has not announced yet.
+//
+// Push services drop, repeat and reorder stored pushes, so a push only says that there may be news. The node knows what is
+// unread and muted, and `announced.js` what the user has heard of. Without the node's answer, only the pushed chat is shown.
+
+import { exceptionOf, isQuiet, totalUnread, unreadOf } from "../../client/internal.js";
+import { t } from "../i18n/translation.js";
+import { ALL_CHATS, ANNOUNCED, Announced } from "./announced.js";
+import { reachNodes } from "./answering-node.js";
+import { senderOf } from "./chat-sender.js";
+import { withDeadline } from "./deadline.js";
+import { namesOn, readRows, writeRows } from "./device-rows.js";
+import { countText, isSoundless, linesOf } from "./notification-text.js";
+import { checkStrangers, survey } from "./survey.js";
+import { canReplace, listTray, messageActions, NOTE_TAG, reviseTray, showBadge, showInTray } from "./tray.js";
+import { bodyOf, isRingOver, remainingLines } from "./tray-rules.js";
+import { UnreadMessages } from "./unread-messages.js";
+
+/** @import { Conv } from "../../client/rookery.js" */
+/** @import { Row } from "../../client/internal.js" */
+/** @import { Mark } from "./announced.js" */
+/** @import { Device } from "./device-rows.js" */
+/** @import { Push } from "./push-notification.js" */
+/** @import { Listed, Survey } from "./survey.js" */
+/** @typedef {{ isUnknown: boolean, isRequest: boolean }} Standing */
+
+/**
+ * State of one chat.
+ *
+ * @typedef {object} Finding
+ * @property {number} count Number of messages that the user has not heard of.
+ * @property {boolean} wantsSound Whether one of them asks for a sound.
+ * @property {number} n Newest entry that this finding covers.
+ * @property {{ pages: UnreadMessages, unread: Row[], fresh: Row[] }} [messages] Missing if they could not be read.
+ */
+
+/** Number of chats that are read at the same time. */
+const AT_ONCE = 4;
+/** Time for the record and the report after the notifications, in milliseconds. */
+const REPORT_WITHIN = 2_500;
+
+/** @param {ServiceWorkerRegistration} registration @param {Device} device @param {Push} [push] Missing after a ring. */
+export async function look(registration, device, push) {
+  await new Look(registration, device, await survey(device), push).run();
+}
+
+/** Tells the nodes that this worker looks, before its first push. @param {string} user */
+export async function reportFirstLook(user) {
+  const [session] = await readRows(user, [["self", "session"]]);
+  await (await reachNodes(session)).call("POST /v1/push/looks", { device: session.device }, session.token);
+}
+
+class Look {
+  /** New marks, by their keys. @type {Map<string, Mark>} */
+  #marks = new Map();
+  /** Ids of the erased messages that were seen. @type {Set<string>} */
+  #erased = new Set();
+  #hasShown = false;
+  /** Whether a chat can have news that this look has not found. */
+  #hasGaps = false;
+  /** @type {Promise<{ users: string[] }> | undefined} */
+  #blocked;
+  #hasSounded;
+  #registration;
+  #device;
+  #survey;
+  #push;
+  #listed;
+  #epoch;
+  #announced;
+  #nameOf;
+
+  /** @param {ServiceWorkerRegistration} registration @param {Device} device @param {Survey} answers @param {Push} [push] */
+  constructor(registration, device, answers, push) {
+    const { announced, position } = device.stored;
+    this.#registration = registration;
+    this.#device = device;
+    this.#survey = answers;
+    this.#push = push;
+    // A look makes one sound at most, and none beside a ring.
+    this.#hasSounded = !push;
+    this.#listed = new Map(answers.list?.chats.map((chat) => [chat.conv, chat]));
+    this.#epoch = answers.list ? answers.list.epoch : position?.epoch;
+    this.#announced = new Announced(announced, this.#epoch, position);
+    this.#nameOf = namesOn(device);
+  }
+
+  async run() {
+    const convs = this.#chatsToRead();
+    const standingOf = await checkStrangers(this.#device, this.#survey.nodes, convs);
+    const queue = convs.values();
+    const work = async () => {
+      for (const conv of queue) await this.#announce(conv, standingOf(conv));
+    };
+    await Promise.all(Array.from({ length: AT_ONCE }, work));
+    const isNoteNeeded = !!this.#push && !this.#hasShown;
+    if (isNoteNeeded) await this.#showNote();
+    await Promise.all([
+      withDeadline(REPORT_WITHIN, (inTime) => inTime(Promise.all([this.#record(), this.#report()]))),
+      this.#removeOutdated(isNoteNeeded).then(() => this.#showBadge()),
+    ]);
+  }
+
+  /** Returns the pushed chat, and then the others that can have news. */
+  #chatsToRead() {
+    const mayHaveNews = (/** @type {Listed} */ { conv, unread, last }) =>
+      unread > 0 && (last?.n ?? Infinity) > this.#announced.upTo(conv) && this.#muteOf(conv) !== "all";
+    const others = this.#survey.mutes ? [...this.#listed.values()].filter(mayHaveNews).map(({ conv }) => conv) : [];
+    const pushed = this.#push && this.#listed.get(this.#push.conv)?.unread !== 0 ? [this.#push.conv] : [];
+    return /** @type {Conv[]} */ ([...new Set([...pushed, ...others])]);
+  }
+
+  /** Returns the settings of a chat. Only without an answer does the stored mute count: another device can have changed it. @param {string} conv */
+  #settingsOf(conv) {
+    const { mutes } = this.#survey;
+    const { archived, muted_until, muted_except, unread } = this.#device.stored.talks.get(conv)?.state ?? {};
+    if (!mutes) return { archived, mutedUntil: muted_until, mutedExcept: muted_except, markedUnread: unread };
+    const mutedExcept = mutes.except_mentions.includes(conv) ? "mentions" : undefined;
+    return { mutedUntil: Number(Object(mutes.until)[conv] ?? 0), mutedExcept, markedUnread: unread };
+  }
+
+  /** Returns the messages of a chat that its mute stops. @param {string} conv */
+  #muteOf(conv) {
+    const settings = this.#settingsOf(conv);
+    if (!isQuiet(settings)) return "none";
+    return exceptionOf(settings) === "mentions" ? "others" : "all";
+  }
+
+  /** @param {Conv} conv @param {Standing} standing */
+  async #announce(conv, standing) {
+    const finding = (await this.#device.inTime(this.#read(conv))) ?? this.#estimate(conv);
+    // The pushed chat stands for a push without news, unless that would show its lines twice, or lines that are read.
+    const isRepeatable = finding.messages ? canReplace() && finding.messages.unread.length > 0 : !this.#survey.list;
+    if (finding.count || (conv === this.#push?.conv && isRepeatable)) await this.#show(conv, standing, finding);
+  }
+
+  /** Reads the messages of a chat. Undefined if the node has not listed it. @param {Conv} conv @returns {Promise<Finding | undefined>} */
+  async #read(conv) {
+    const { nodes } = this.#survey;
+    const { session, position } = this.#device.stored;
+    const listed = this.#listed.get(conv);
+    if (!nodes || !session || !listed) return undefined;
+    const isPushed = conv === this.#push?.conv;
+    const passed = this.#muteOf(conv) === "others" ? { n: isPushed ? this.#push?.n : undefined } : undefined;
+    if (conv[0] === "g") this.#blocked ??= nodes.call("GET /v1/blocked", {}, session.token);
+    const blocked = conv[0] === "g" ? ((await this.#blocked)?.users ?? []) : [];
+    const upTo = this.#announced.upTo(conv);
+    const pages = new UnreadMessages(this.#device, session, nodes, conv);
+    const oldest = isPushed ? Math.min(upTo, position?.n ?? 0) : upTo;
+    const unread = await pages.find({ readUpTo: listed.read_up_to, blocked, passed }, oldest);
+    for (const mid of pages.erased) this.#erased.add(mid);
+    // An earlier look can have passed over a reply, if this device lacks the answered message. A tab would have found out.
+    const passedAfter = Math.max(oldest, this.#announced.ownMark(conv));
+    const fresh = unread.filter(({ n = 0 }) => n > (n === passed?.n ? passedAfter : upTo));
+    const hasMore = fresh.length > 0 && !passed && !pages.reaches(upTo);
+    const count = Math.max(fresh.length, hasMore ? this.#announced.newAmong(conv, listed.unread) : 0);
+    const wantsSound = hasMore || fresh.some((row) => !isSoundless(row));
+    return { count, wantsSound, n: pages.newest, messages: { pages, unread, fresh } };
+  }
+
+  /** Judges a chat by the list or by its push, without its messages. @param {Conv} conv @returns {Finding} */
+  #estimate(conv) {
+    const listed = this.#listed.get(conv);
+    const push = conv === this.#push?.conv ? this.#push : undefined;
+    // Only a push tells that a message has passed a mute.
+    const isUndecided = !push && this.#muteOf(conv) !== "none";
+    this.#hasGaps ||= isUndecided;
+    const n = listed && this.#muteOf(conv) === "none" ? (listed.last?.n ?? this.#survey.list?.n) : push?.n;
+    const isNews = !isUndecided && (n ?? Infinity) > this.#announced.upTo(conv);
+    const count = isNews ? this.#announced.newAmong(conv, listed?.unread ?? push?.unread ?? 1) || 1 : 0;
+    return { count, wantsSound: isNews, n: n ?? 0 };
+  }
+
+  /** @param {Conv} conv @param {Standing} standing @param {Finding} finding */
+  async #show(conv, { isUnknown, isRequest }, { count, wantsSound, n, messages }) {
+    const { user, stored, inTime } = this.#device;
+    const listed = this.#listed.get(conv);
+    const unread = listed?.unread ?? this.#push?.unread ?? 1;
+    const isOpen = !stored.isHidden && !isUnknown;
+    const shown = isOpen && messages?.pages.open(canReplace() ? messages.unread : messages.fresh);
+    const opened = (shown && (await inTime(shown))) || [];
+    const lines = linesOf(opened, this.#nameOf, user);
+    const sender = { name: listed?.title ?? listed?.name, from: opened.at(-1)?.message.from, isUnknown };
+    const { title, icon } = await senderOf(this.#device, this.#nameOf, conv, sender);
+    const isAudible = wantsSound && !stored.isSilenced && !isUnknown && this.#muteOf(conv) !== "all";
+    const silent = !isAudible || this.#hasSounded;
+    this.#hasSounded ||= isAudible;
+    const isShown = await showInTray(this.#registration, title, {
+      body: isRequest ? t("Message request") : bodyOf(lines) || countText(canReplace() ? unread : count || unread),
+      icon,
+      actions: listed && !isUnknown ? messageActions() : [],
+      tag: conv,
+      data: { user, conv, isPush: true, lines, seq: listed?.received, n: n || undefined, unread },
+      silent,
+    });
+    this.#hasShown ||= isShown;
+    if (n > this.#announced.ownMark(conv)) this.#marks.set(conv, { n, epoch: this.#epoch, unread });
+  }
+
+  /** Browsers end a subscription whose pushes show nothing. All such pushes share one notification. */
+  async #showNote() {
+    const isRead = this.#listed.get(this.#push?.conv ?? "")?.unread === 0 || (canReplace() && this.#erased.size > 0);
+    const body = isRead
+      ? t("Messages were read on another device, or deleted.")
+      : t("No new messages since the last notification.");
+    await showInTray(this.#registration, "Rookery", { body, tag: NOTE_TAG, silent: true });
+  }
+
+  /** End of the log, if all chats up to there were examined. */
+  get #examined() {
+    const { list, mutes } = this.#survey;
+    return list?.isWhole && mutes && !this.#hasGaps ? { n: list.n, epoch: list.epoch } : undefined;
+  }
+
+  async #record() {
+    const examined = this.#examined;
+    if (examined && examined.n > this.#announced.floor) this.#marks.set(ALL_CHATS, examined);
+    const rows = [...this.#marks].map(
+      ([key, mark]) =>
+        /** @type {[string[], unknown]} */ ([
+          [ANNOUNCED, key],
+          [key, mark],
+        ]),
+    );
+    if (rows.length && this.#device.stored.session) await writeRows(this.#device.user, rows);
+  }
+
+  async #report() {
+    const { nodes, list, mutes } = this.#survey;
+    const { session } = this.#device.stored;
+    if (!nodes || !session || !list || !mutes) return;
+    // After a ring, the push of the missed call must still come, to end that ring.
+    const upTo = this.#push && this.#examined?.epoch ? this.#examined : {};
+    await nodes.call("POST /v1/push/looks", { device: session.device, ...upTo }, session.token);
+  }
+
+  /** Removes the rings that are over, the messages that are read or erased, and earlier notes. @param {boolean} isNoteNeeded */
+  #removeOutdated(isNoteNeeded) {
+    const push = this.#push;
+    return reviseTray(this.#registration, ({ tag, data }) => {
+      if (tag === NOTE_TAG) return isNoteNeeded;
+      const listed = (data?.user ?? this.#device.user) === this.#device.user ? this.#listed.get(data?.conv) : undefined;
+      if (data?.rangAt !== undefined || (data?.conv && tag !== data.conv)) {
+        const pushedAt = push?.conv === data.conv ? (push?.since_ms ?? 0) : -Infinity;
+        const messageAt = push ? Math.max(pushedAt, listed?.last?.at ?? -Infinity) : -Infinity;
+        return !isRingOver(data, messageAt, Date.now());
+      }
+      if (!listed) return true;
+      if (!listed.unread || !data.lines?.length) return listed.unread > 0;
+      return remainingLines(data.lines, listed.read_up_to, this.#erased, canReplace());
+    });
+  }
+
+  /** Counts the unread messages as a tab does. The stored list lacks the earlier pushes, whose notifications have their numbers. */
+  async #showBadge() {
+    const counts = new Map([...this.#device.stored.talks].map(([conv, talk]) => [conv, talk.at ? unreadOf(talk) : 0]));
+    for (const { data } of await listTray(this.#registration))
+      if (data?.unread) counts.set(data.conv, Math.max(data.unread, counts.get(data.conv) ?? 0));
+    for (const { conv, unread } of [...(this.#push ? [this.#push] : []), ...this.#listed.values()])
+      counts.set(conv, unread);
+    await showBadge(totalUnread([...counts].map(([conv, unread]) => ({ unread, ...this.#settingsOf(conv) }))));
+  }
+}
