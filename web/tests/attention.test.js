@@ -1,9 +1,11 @@
-// Browser test of attention: a page that is left alone keeps its socket, but stands for no person.
+// Browser test of attention: a page that is left alone stands for no person, and a covered chat is not read.
 
 import assert from "node:assert/strict";
 import { until } from "../client/tests/cluster.js";
-import { browserTest, messages, say, talkTo } from "./support/browser.js";
+import { browserTest, messages, say, settled, talkTo } from "./support/browser.js";
 import { eventually } from "./support/eventually.js";
+
+const PHONE = { width: 390, height: 844 };
 
 browserTest(
   "a chat that is left alone reads nothing and shows its user as offline, until the next input",
@@ -39,3 +41,27 @@ browserTest(
     await until(person, ({ online }) => online);
   },
 );
+
+browserTest("a message behind a sheet stays unread, and one beside the third column does not", async (visit) => {
+  const [ann, bob] = await Promise.all([visit.plainClient("Ann"), visit.join("Bob", { options: { viewport: PHONE } })]);
+  const talk = ann.talk(`u:${visit.user("bob")}`);
+  const isRead = () => until(talk.messages, (all) => all.at(-1)?.state === "read");
+  const unread = () => bob.locator("talk-list").evaluate(({ chat }) => chat.unread.value);
+  await talkTo(bob, visit.user("ann"));
+  await say(bob, "Hello");
+
+  await bob.locator("talk-view .identity").click();
+  await bob.locator("dialog:modal").waitFor();
+  await talk.send("Behind the sheet");
+  await messages(bob).filter({ hasText: "Behind the sheet" }).waitFor({ state: "attached" });
+  await settled(bob);
+  assert.equal(await unread(), 1);
+  await bob.keyboard.press("Escape");
+  await isRead();
+
+  await bob.setViewportSize({ width: 1300, height: 800 });
+  await bob.locator("talk-view .identity").click();
+  await bob.locator("dialog.docked").waitFor();
+  await talk.send("Beside the column");
+  await isRead();
+});

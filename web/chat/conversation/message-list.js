@@ -5,6 +5,7 @@
 import { backupProgress } from "../encryption/backup-progress.js";
 import { formatNumber, t } from "../i18n/translation.js";
 import { attention, isAttended } from "../ui/attention.js";
+import { isCovered, layerChanges } from "../ui/layers.js";
 import { sameDay, sameMinute } from "../ui/dates.js";
 import { el, LiveElement, updateChildren } from "../ui/element.js";
 import { cancelDraw, drawNow, isDrawDue, requestDraw } from "../ui/frame.js";
@@ -151,6 +152,7 @@ export class MessageList extends LiveElement {
       this.#more("up");
     });
     this.watch(attention, () => this.#look());
+    this.watch(layerChanges, () => this.#look());
     // The input grows, the keyboard of a phone appears, the window gets another width.
     const resize = new ResizeObserver(() => {
       this.#height = this.#scroll.clientHeight;
@@ -319,7 +321,7 @@ export class MessageList extends LiveElement {
     if (list[0]?.sharedBy && list[0].key !== before[0]?.key) this.#complete = false;
     const newest = list.at(-1);
     const arrived = newest && this.#opened && newest.key !== before.at(-1)?.key;
-    if (arrived && countsAsUnread(newest) && !isAttended()) {
+    if (arrived && countsAsUnread(newest) && !this.#isInSight()) {
       this.#line =
         this.#line && !this.#isSeen(this.#line.key)
           ? { key: this.#line.key, count: this.#line.count + 1 }
@@ -533,9 +535,14 @@ export class MessageList extends LiveElement {
     return this.#seen ? 0 : count;
   }
 
+  /** Whether the user looks at the page, and nothing hides the lowest message on the screen. */
+  #isInSight() {
+    return isAttended() && !isCovered(this, () => this.#place.last);
+  }
+
   /** Reports visible messages as read, if the user is looking. A frame that is due does so after it has drawn. */
   #look() {
-    if (!isAttended() || !this.#opened || isDrawDue(this.#draw)) return;
+    if (!this.#opened || isDrawDue(this.#draw) || !this.#isInSight()) return;
     if (!this.#isSeeking && !this.#isJumping)
       this.#mentions?.see(() => this.#place.inView.flatMap((row) => (row instanceof MessageRow ? row.album : [])));
     const row = this.#place.last;

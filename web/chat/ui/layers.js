@@ -15,6 +15,8 @@ import { LayerStack } from "./layer-stack.js";
 
 /** Time after which a traversal of the history counts as lost, in milliseconds. */
 const TRAVERSAL_MS = 2_000;
+/** Width of an overlap that hides no text, in pixels. */
+const EDGE = 12;
 
 /** @type {LayerStack<OpenLayer>} */
 let stack = new LayerStack({ address: "" });
@@ -26,6 +28,17 @@ let isUpdateDue = false;
 let timer = 0;
 /** Callers of `historySettled`. @type {(() => void)[]} */
 const waiting = [];
+/** @type {Set<() => void>} */
+const listeners = new Set();
+
+/** Tells its listeners when a layer may have opened or closed. */
+export const layerChanges = {
+  /** @param {(value?: undefined) => void} listener */
+  subscribe(listener) {
+    listeners.add(listener);
+    return () => void listeners.delete(listener);
+  },
+};
 
 /** Takes over the history. Open the conversation of the address in the same task, so that a reload keeps its entry. */
 export function startLayers() {
@@ -91,6 +104,23 @@ export function closeLayers(isChosen = () => true) {
   addModalDialogs();
   closeAll(stack.remove(isChosen));
 }
+
+/**
+ * Whether a part of a conversation is behind a modal dialog or another layer, or is leaving the screen.
+ *
+ * @param {Element} part @param {() => Element | undefined} focus Finds the element in it that matters. Called only beside another layer.
+ */
+export function isCovered(part, focus) {
+  const elements = stack.layers.flatMap(({ element }) => element ?? []);
+  const others = elements.filter((element) => !element.contains(part));
+  if (others.length === elements.length || document.querySelector("dialog:modal")) return true;
+  return others.some((element) => overlap(element.getBoundingClientRect(), (focus() ?? part).getBoundingClientRect()));
+}
+
+/** @param {DOMRect} a @param {DOMRect} b */
+const overlap = (a, b) =>
+  Math.min(a.right, b.right) - Math.max(a.left, b.left) > EDGE &&
+  Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > EDGE;
 
 /** Returns the fragment of the address. `location.hash` can lag behind it. */
 export const currentAddress = () => (dialogs ? stack.address : location.hash);
@@ -208,6 +238,7 @@ function updateSoon() {
     isUpdateDue = false;
     shieldDialogs();
     perform(dialogs ? stack.steps(currentEntry()) : []);
+    for (const listener of listeners) listener();
   });
 }
 
