@@ -147,6 +147,25 @@ async function settleAfterSheet(page) {
   assert.deepEqual(state, [0, true]);
 }
 
+/** Safari plays a swipe by itself, and says so in the event. Any other Back slides the conversation out. */
+async function swipeBack(page, conv) {
+  await page.emulateMedia({ reducedMotion: "no-preference" });
+  for (const isSwipe of [false, true]) {
+    await page.evaluate((address) => void (location.hash = address), conv);
+    await input(page).waitFor();
+    await becomes(() => page.locator(".place").evaluate((place) => place.getAnimations().length), 0);
+    await hasDepth(page, 1);
+    const slides = await page.locator(".place").evaluate(async (place, value) => {
+      Object.defineProperty(PopStateEvent.prototype, "hasUAVisualTransition", { value, configurable: true });
+      history.back();
+      await new Promise((resolve) => addEventListener("popstate", resolve, { once: true }));
+      return place.getAnimations().length > 0;
+    }, isSwipe);
+    assert.equal(slides, !isSwipe);
+    await page.locator("talk-view").waitFor({ state: "detached" });
+  }
+}
+
 browserTest("Back closes one layer at a time, down to the list, and returns to search results", async (visit) => {
   const first = await visit.join("Ann", { options: PHONE });
   const choir = await first.locator("talk-list").evaluate(async ({ chat }) => {
@@ -174,4 +193,5 @@ browserTest("Back closes one layer at a time, down to the list, and returns to s
   await raceWithLink(page, notes);
   await settleAfterSheet(page);
   await assertAbsent(page.getByRole("dialog"));
+  await swipeBack(page, notes);
 });

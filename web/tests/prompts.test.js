@@ -1,5 +1,6 @@
 // Browser test of the prompts after joining. `chat/tests/prompts.test.js` has their order on each platform.
 
+import assert from "node:assert/strict";
 import { AXE, checkAccessibility } from "./support/axe.js";
 import { assertAbsent, browserTest, ready } from "./support/browser.js";
 import { becomes } from "./support/eventually.js";
@@ -10,6 +11,17 @@ function playBrowser() {
   Notification.requestPermission = async () => sessionStorage.setItem("permission", "denied");
   const prompt = async () => void Object.assign(globalThis, { isAskedToInstall: true });
   addEventListener("load", () => dispatchEvent(Object.assign(new Event("beforeinstallprompt"), { prompt })));
+}
+
+/** Records each place that the first chat of the list has in any frame, from the first paint on. */
+function watchFirstRow() {
+  const tops = (globalThis.tops = new Set());
+  const look = () => {
+    const row = document.querySelector("talk-row");
+    if (row) tops.add(row.getBoundingClientRect().top);
+    requestAnimationFrame(look);
+  };
+  look();
 }
 
 browserTest("a newcomer is led to notifications, installation and the backup, one at a time", async (visit) => {
@@ -35,7 +47,18 @@ browserTest("a newcomer is led to notifications, installation and the backup, on
   await press("Install");
   await becomes(() => ann.evaluate(() => globalThis.isAskedToInstall), true);
   await shows("Back up your chats");
+
+  await ann.evaluate(() => {
+    const { chat } = document.querySelector("talk-list");
+    return chat.talk(`u:${chat.user}`).send("A note");
+  });
+  await ann.locator("talk-row").waitFor();
+  await context.addInitScript(watchFirstRow);
+  await ann.reload();
+  await shows("Back up your chats");
+  await remedy.waitFor();
   await press("Dismiss");
+  assert.equal(await ann.evaluate(() => globalThis.tops.size), 1, "neither the prompt nor the line moves a chat");
 
   await ann.reload();
   await ready(ann);

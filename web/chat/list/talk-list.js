@@ -67,10 +67,10 @@ export class TalkList extends LiveElement {
   #found = el("div", { "data-unstored": "" });
   /** People of the directory, below an empty list. @type {HTMLElement | undefined} */
   #suggested;
-  /** Place of a prompt: below the conversations, and on a phone above them. */
-  offer = el("div", { class: "offer" });
-  /** Place of the line that says that this device cannot be notified. */
-  statusLine = el("div", { class: "status-line" });
+  /** Place of a prompt. It comes later than the conversations, so it stands below them, where it moves none. */
+  offer = el("div", { class: "offer", "data-unstored": "" });
+  /** Place of the line that says that this device cannot be notified. The same holds for it. */
+  statusLine = el("div", { class: "status-line", "data-unstored": "" });
   #skeleton = skeleton("items", 8);
   /** Whether the list has been up to date once. Until then, an empty one may still get chats. */
   #isLoaded = false;
@@ -108,16 +108,8 @@ export class TalkList extends LiveElement {
     this.replaceChildren(
       header,
       el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search), this.#unread.element),
-      el(
-        "nav",
-        { "aria-label": t("Chats") },
-        this.statusLine,
-        this.#stories,
-        this.#list,
-        this.#more,
-        this.#found,
-        this.steps,
-      ),
+      el("nav", { "aria-label": t("Chats") }, this.#stories, this.#list, this.#more, this.#found, this.steps),
+      this.statusLine,
       this.offer,
     );
     this.#list.addEventListener("click", (event) => {

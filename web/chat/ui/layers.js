@@ -155,13 +155,21 @@ function followHistory() {
   let cause;
   const { navigation } = /** @type {any} */ (window);
   navigation?.addEventListener("currententrychange", (/** @type {any} */ event) => (cause = event.navigationType));
-  addEventListener("popstate", () => {
+  addEventListener("popstate", (event) => {
+    if (Object(event).hasUAVisualTransition) skipTransitions();
     const entry = currentEntry();
     // Without the Navigation API: a link adds an entry, unless it names the current address.
     const { closed, opened } = stack.arrive(entry, cause ?? (entry.address === stack.address ? "replace" : "push"));
     closeAll(closed, true);
     if (opened !== undefined) openAddress(opened);
   });
+}
+
+/** Lets the layers change without a movement in the next frame, because the browser has played one, as Safari does for a swipe. */
+function skipTransitions() {
+  const { classList } = document.documentElement;
+  classList.add("swiped");
+  requestAnimationFrame(() => requestAnimationFrame(() => classList.remove("swiped")));
 }
 
 /** Returns the topmost layer that is a modal dialog, or a part of one. */
