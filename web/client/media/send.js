@@ -19,6 +19,7 @@ import { renamed, visualTypeOf } from "./visual-type.js";
 /** @import { Event } from "../outbox/stages.js" */
 /** @import { OutboxRow } from "../storage/data.js" */
 /** @import { Host, Sender } from "./host.js" */
+/** @import { Place } from "./upload-queue.js" */
 
 /** Interval in which the progress is shown, in milliseconds. */
 const SHOW_EVERY = 250;
@@ -43,7 +44,8 @@ const QUESTIONS = {
  *
  * @typedef {MediaFile & { prepare?: string, compress?: string, result?: string, attempts?: number, consents?: string[] }} Written
  */
-/** @typedef {{ signal: AbortSignal, onProgress(part: number): void, onChange(info: Written): Promise<void> }} Work */
+/** @typedef {{ signal: AbortSignal, place: Place, onProgress(part: number): void, onChange(info: Written): Promise<void> }} Work */
+/** @typedef {{ signal?: AbortSignal, place?: Place, onProgress?: (part: number) => void }} Storing */
 
 const newKey = () => toBase64url(crypto.getRandomValues(new Uint8Array(32)));
 
@@ -153,6 +155,7 @@ async function uploadRow(chat, cid, { signal, onAdvance }) {
   try {
     const info = await complete(chat, written, {
       signal: stop.signal,
+      place: { conv: written.conv, cid },
       onChange: (changed) => record({ is: "described", body: JSON.stringify(changed) }),
       onProgress(now) {
         // Each attempt reports the part that the nodes have.
@@ -185,15 +188,25 @@ async function complete(chat, { kind, body = "", client, key, cid }, options) {
   /** @type {Written} */
   const info = JSON.parse(body);
   if (!info.id) return storeWritten(chat, key ?? cid, info, options);
-  await inTurn(0, () => keepFile(chat, info, { signal: options.signal, isEndless: true }));
+  await inTurn(0, () => keepFile(chat, info, { signal: options.signal, isEndless: true }), options.place);
   options.onProgress(1);
+}
+
+/** End of the reads of all contents so far. @type {Promise<unknown>} */
+let reads = Promise.resolve();
+
+/** Reads contents side by side, and returns them in the order of the calls, in which photos are prepared. @param {Host} chat @param {string} key */
+async function readInOrder(chat, key) {
+  const reading = filesOf(chat).written(key);
+  await (reads = Promise.allSettled([reads, reading]).then(() => {}));
+  return reading;
 }
 
 /** Prepares, compresses and uploads the content of an unsent message. @param {Host} chat @param {string} key @param {Written} written @param {Work} work */
 async function storeWritten(chat, key, written, work) {
-  const { signal, onProgress, onChange } = work;
+  const { signal, place, onProgress, onChange } = work;
   const files = filesOf(chat);
-  const kept = await files.written(key);
+  const kept = await readInOrder(chat, key);
   const { prepare: quality, compress, result, attempts = 0, consents, ...plain } = written;
   // An open page of 0.5.0 or before can have loaded its own `files.js`, which reads no originals.
   const readsOriginals = !!files.isOriginal;
@@ -205,7 +218,7 @@ async function storeWritten(chat, key, written, work) {
   const isOriginal = readsOriginals && files.isOriginal(kept);
   // The original is still there if the page closed before the new content was stored.
   if (result ? result === (await fingerprint(kept)) : !isOriginal && !quality && !compress)
-    return store(chat, kept, plain, { signal, onProgress });
+    return store(chat, kept, plain, { signal, place, onProgress });
   let done = 0;
   const { content, info: found } = await convert(
     chat,
@@ -221,7 +234,7 @@ async function storeWritten(chat, key, written, work) {
   // An unchanged original is not stored a second time, so its row keeps the mark.
   const steps = { prepare: quality, compress, attempts, ...(content === kept && { consents }) };
   await onChange({ ...info, ...steps, result: await fingerprint(content) });
-  return store(chat, content, info, { signal, onProgress: (part) => onProgress(done + part * (1 - done)) });
+  return store(chat, content, info, { signal, place, onProgress: (part) => onProgress(done + part * (1 - done)) });
 }
 
 /**
@@ -303,8 +316,7 @@ const current = new Map();
 /**
  * Uploads a file, unless this device has done so before, and keeps its copy. Returns its complete description.
  *
- * @param {Host} chat @param {Blob} content @param {MediaFile} info
- * @param {{ signal?: AbortSignal, onProgress?: (part: number) => void }} options
+ * @param {Host} chat @param {Blob} content @param {MediaFile} info @param {Storing} options
  * @returns {Promise<MediaFile>}
  */
 async function store(chat, content, info, options) {
@@ -337,7 +349,8 @@ async function uploadOnce(chat, content, info, options) {
     if (isKept) return { ...info, ...known };
     files.remember(print);
   }
-  const uploading = inTurn(content.size, () => seal(chat, content, info, options));
+  const place = { ...options.place, isPhoto: info.type.startsWith("image/") };
+  const uploading = inTurn(content.size, () => seal(chat, content, info, options), place);
   current.set(print, uploading);
   try {
     const { id, key, sha256, size, pack: packing, unpacked } = await uploading;
@@ -349,8 +362,7 @@ async function uploadOnce(chat, content, info, options) {
 }
 
 /**
- * @param {Host} chat @param {Blob} content @param {MediaFile} info
- * @param {{ signal?: AbortSignal, onProgress?: (part: number) => void }} options
+ * @param {Host} chat @param {Blob} content @param {MediaFile} info @param {Storing} options
  * @returns {Promise<MediaFile>}
  */
 async function seal(chat, content, info, { signal, onProgress = () => {} }) {
