@@ -70,6 +70,7 @@ const LAYERS = [
     "timer-keeper.js",
     "role-keeper.js",
   ],
+  ["socket-claim.js"],
   ["file-keeper.js", "erase-requests.js", "repeater.js", "attention.js"],
   ["talk.js", "connection.js", "archive.js", "queries.js", "report.js", "search.js", "message-port.js"],
   ["deletion-actions.js", "addressed-messages.js", "edit-drafts.js", "answered-authors.js", "unseen-messages.js"],

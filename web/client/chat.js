@@ -11,7 +11,6 @@ import { Requests } from "./message-requests.js";
 import { forOlderTabs } from "./messages/older-tabs.js";
 import { MessageStore } from "./messages/store.js";
 import { UNSENT, isSilent } from "./model/row.js";
-import { resumeOriginals } from "./outbox/originals.js";
 import { add } from "./outbox/rows.js";
 import {
   endOf as endOfWithdrawal,
@@ -272,7 +271,6 @@ export class Client {
         this.talks.resume();
         this.privacyState.refresh();
         if (!this.leader) remindLeader(this);
-        resumeOriginals(this);
       } else if (link.state === "catching-up") this.talks.reportOpen();
       // The tab with the socket can be newer than the last report, or know an expired one.
       if (link.state === "live") this.attention.report();

@@ -264,6 +264,7 @@ export class Leader {
     const wire = this.#wire;
     // A timer that is late means that the browser has frozen this tab.
     if (op === "delay") return wire?.delay ?? 0;
+    // Only tabs of 0.6.0 ask this.
     if (op === "prepares") return true;
     if (op === "withdrawn") return this.dispatcher.confirmWithdrawal(d.cid);
     if (op === "withdraw") return this.dispatcher.withdrawUnsent(d);

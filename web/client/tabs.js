@@ -2,6 +2,7 @@
 
 import { offline } from "./http.js";
 import { Answers } from "./live.js";
+import { SocketClaim, VERSION } from "./socket-claim.js";
 import { whileFrozen } from "./storage/freeze.js";
 import { acquireLock } from "./storage/web-lock.js";
 
@@ -16,9 +17,9 @@ import { acquireLock } from "./storage/web-lock.js";
 
 /**
  * Notice or request to the other tabs of the same user. All values can be cloned. `writing` announces a write, and `written`
- * comes with its `changes`. `fault` is the reason for `isEnd`.
+ * comes with its `changes`. `fault` is the reason for `isEnd`. `link` comes with the `version` of the tab that has the socket.
  *
- * @typedef {{ writing?: number, written?: number, changes?: Change[], frame?: Frame, link?: any, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
+ * @typedef {{ writing?: number, written?: number, changes?: Change[], frame?: Frame, link?: any, version?: string, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
  *   delayed?: ConvFault, undone?: ConvFault, story?: object, nodes?: { urls: string[], silent: string[] },
  *   attention?: import("./attention.js").TabReport, fault?: import("./http.js").Fault,
  *   opened?: import("./rookery.js").Conv, storage?: { failure?: import("./storage/write-queue.js").Failure }, ask?: number,
@@ -41,7 +42,8 @@ export class Tabs {
   #chat;
   #channel;
   #answers = new Answers();
-  #isClosed = false;
+  #closing = new AbortController();
+  #newest = new SocketClaim(() => this.claim(true), this.#closing.signal);
   /** Ends the wait for the socket's lock, or releases it. */
   #endClaim = () => {};
   #timer;
@@ -73,11 +75,18 @@ export class Tabs {
       } else {
         const isLate = !!notice.written && this.#writes.get(notice.written)?.loads !== chat.data.outboxLoads;
         this.#forget(notice.written);
+        // With `elsewhere`, a takeover would take the device from another program.
+        if (notice.link && !this.isLeader)
+          this.#newest.heard(notice.link.state === "elsewhere" ? VERSION : notice.version);
         chat.handleNotice(notice, isLate);
       }
     };
     this.#timer = setInterval(() => this.#check(), CHECK_EVERY);
     this.claim();
+  }
+
+  get #isClosed() {
+    return this.#closing.signal.aborted;
   }
 
   #forget(id = 0) {
@@ -93,7 +102,7 @@ export class Tabs {
 
   /** @param {Notice} notice */
   post(notice) {
-    if (!this.#isClosed) this.#channel.postMessage(notice);
+    if (!this.#isClosed) this.#channel.postMessage(notice.link ? { ...notice, version: VERSION } : notice);
   }
 
   /** Waits for the socket, or takes it from another tab. */
@@ -117,17 +126,29 @@ export class Tabs {
     this.#lead();
   }
 
+  /** Takes the socket from a tab of an older version, as soon as no call prevents it. */
+  claimFromOlder() {
+    return this.#newest.insist();
+  }
+
+  /** The tab with the socket has not carried out a request. It is frozen, or too old for it. */
+  claimFromUnable() {
+    return this.#newest.isLeaderOlder ? this.claimFromOlder() : this.claim(true);
+  }
+
   /** The browser is freezing this tab, or another one has taken the lock. */
   #resign() {
     if (this.#isClosed) return;
     this.isLeader = false;
     this.#chat.lead(false);
+    this.#newest.lost();
     if (whileFrozen()) this.#chat.handleNotice({ link: { state: "connecting" } });
     void this.claim();
   }
 
   #lead() {
     this.isLeader = true;
+    this.#newest.gained();
     this.#chat.lead(true);
   }
 
@@ -153,7 +174,7 @@ export class Tabs {
   }
 
   close() {
-    this.#isClosed = true;
+    this.#closing.abort();
     this.#endClaim();
     this.#channel.close();
     clearInterval(this.#timer);

@@ -22,7 +22,9 @@ if (![from, seeds, seconds].every(Number.isSafeInteger) || !/^(present|released|
 
 // The judge is test code, whose types are not checked.
 const load = (/** @type {string} */ name) => import(`../tests/orders/${name}.js`);
-const [{ present, released, reportOf, run, shrink }, { stepsOf }] = await Promise.all([load("order"), load("steps")]);
+const [{ present, released, reportOf, run, shrink }, order] = await Promise.all([load("order"), load("steps")]);
+const stepsOf = (/** @type {number} */ seed) =>
+  values.tabs === "mixed" ? order.withCall(order.stepsOf(seed), seed) : order.stepsOf(seed);
 const libraries = [
   ...(values.tabs === "released" ? [] : [await present()]),
   ...(values.tabs === "present" ? [] : [await released()]),

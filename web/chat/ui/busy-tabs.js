@@ -1,10 +1,8 @@
-// Busy tabs: calls, recordings and other work that a reload would destroy. An update of the page waits for their end.
+// Busy tabs: calls, recordings and other work that a reload would destroy. An update of the page waits for their end, and so
+// does a newer tab that wants the socket. All busy tabs share one lock, which the browser releases when a tab closes or crashes.
 
-import { live } from "../../client/internal.js";
+import { BUSY_LOCK, live } from "../../client/internal.js";
 import { historySettled } from "./layers.js";
-
-/** Lock that all busy tabs share. The browser releases it when a tab closes or crashes. */
-const LOCK = "rookery busy";
 
 /** Interval in which a reload looks whether all data is stored. */
 const UNSAVED_POLL_MS = 1_000;
@@ -21,7 +19,7 @@ export function beginBusy() {
   });
   tasks.set(tasks.value + 1);
   void ended.then(() => tasks.set(tasks.value - 1));
-  void navigator.locks?.request(LOCK, { mode: "shared" }, () => ended);
+  void navigator.locks?.request(BUSY_LOCK, { mode: "shared" }, () => ended);
   return end;
 }
 
@@ -53,5 +51,5 @@ export async function reloadWhenIdle(chat) {
 /** Whether this tab or another one is busy. */
 export async function isAnyBusy() {
   const { held = [] } = (await navigator.locks?.query()) ?? {};
-  return isBusy() || held.some(({ name }) => name === LOCK);
+  return isBusy() || held.some(({ name }) => name === BUSY_LOCK);
 }

@@ -17,7 +17,7 @@ export interface Host {
 export interface TabHost extends Host {
   readonly messages: MessageStore;
   readonly requests: { has(conv: Conv): boolean };
-  readonly tabs?: { claim(steal: boolean): unknown };
+  readonly tabs?: { claimFromOlder?(): Promise<void>; claimFromUnable(): unknown };
   emit(event: string, ...given: unknown[]): void;
   requestFromLeader(request: [op: string, d: unknown], wait: number): Promise<any>;
   requestWithRetry(op: "erase", d: { conv: Conv; mid: string }): Promise<unknown>;

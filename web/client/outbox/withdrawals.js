@@ -69,7 +69,7 @@ async function askLeader(chat, cid) {
   const answer = await chat.requestFromLeader(["withdrawn", { cid }], ANSWER_WAIT).catch(() => {
     // The next line handles a missing answer.
   });
-  if (typeof answer !== "boolean") chat.tabs?.claim(true);
+  if (typeof answer !== "boolean") chat.tabs?.claimFromUnable();
   return answer === true;
 }
 

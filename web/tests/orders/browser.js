@@ -258,7 +258,7 @@ export function globalsOf(slot) {
       addEventListener() {}
       close() {}
     },
-    navigator: { locks: { request: (...given) => tab().locks.request(...given) } },
+    navigator: { locks: { request: (...given) => tab().locks.request(...given), query: () => tab().locks.query() } },
     indexedDB: {
       open(name) {
         const own = tab();

@@ -1,6 +1,7 @@
 // Order: one device of the user Ann, whose tabs run the real library on a simulated browser and node. The backup and the
 // answers of other devices pass through the code of the encryption, without a cipher.
 
+import { BUSY_LOCK } from "../../client/socket-claim.js";
 import { Excuses } from "../../tools/excuses.js";
 import { RELEASES } from "../upgrades/recordings.js";
 import { libraryOf, releasedLibrary } from "../walk/library.js";
@@ -100,6 +101,8 @@ export class Order {
   #hasFiles;
   #opened = 0;
   #wasFull = false;
+  /** Holder of the lock of a running call. */
+  #call;
 
   /** `libraries`: the tabs take them in turns. */
   constructor(libraries, hasFiles) {
@@ -140,6 +143,39 @@ export class Order {
   /** Opens a tab with the first library. */
   openFreshTab() {
     return this.openTab(this.#libraries[0]);
+  }
+
+  beginCall() {
+    this.#call = { isOpen: true, work: () => new Promise(() => {}) };
+    void this.browser.locks.for(this.#call).request(BUSY_LOCK, () => {});
+  }
+
+  /** Takeovers of the socket from an older tab by a present one. */
+  get #takeovers() {
+    const isSocket = (name, { channel }) => name === channel?.name;
+    return this.browser.locks.steals.filter(
+      ({ name, tab, from }) => isSocket(name, tab) && tab.isPresent && !from.isPresent,
+    );
+  }
+
+  async endCall() {
+    if (!this.#call) return;
+    if (this.#takeovers.length)
+      this.faults.push({ kind: "takeover in a call", text: `tab ${this.#takeovers[0].tab.name}` });
+    this.browser.locks.release(this.#call);
+    await this.scheduler.pass(4_000);
+  }
+
+  /** No tab freezes in an order, so each has only the takeover of its start. */
+  judgeTakeovers() {
+    const names = this.#takeovers.map(({ tab }) => tab.name);
+    if (new Set(names).size < names.length) this.faults.push({ kind: "second takeover", text: `tabs ${names}` });
+    const { tabs, locks } = this.browser;
+    const leader = tabs.find(({ chat }) => chat.tabs?.isLeader);
+    // A tab that has lost the socket to an older one leaves it there.
+    const isWaiting = (tab) => tab.isPresent && tab.chat.tabs && !locks.steals.some(({ from }) => from === tab);
+    if (leader && !leader.isPresent && tabs.some(isWaiting))
+      this.faults.push({ kind: "older tab has the socket", text: `tab ${leader.name}` });
   }
 
   setFull(isFull) {
@@ -248,7 +284,9 @@ export async function run(libraries, steps) {
   );
   try {
     for (const step of steps) await order.take(step);
+    await order.endCall();
     await judge(order);
+    order.judgeTakeovers();
   } catch (error) {
     order.faults.push({ kind: "error", text: error.stack });
   }

@@ -9,22 +9,12 @@ import { judge } from "./judge.js";
 import { DIRECT, GROUP } from "./node.js";
 import { Order, present, released, reportOf, run, shrink } from "./order.js";
 import { CHECKED_SEEDS, MIXED_SEEDS } from "./seeds.js";
-import { stepsOf } from "./steps.js";
+import { stepsOf, withCall } from "./steps.js";
 
 /** Steps with which a release goes wrong on its own. */
 const FAULTY_STEPS = {
   "0.4.0": ["crash", "full", "recover", "answer", "editHere"],
   "0.5.0": ["editHere"],
-};
-
-/** Orders in which the code of a release goes wrong, with the kinds of their faults. */
-const FAULTY_SEEDS = {
-  "0.4.0": {
-    // Its write takes no lock, and falls between the last read and the write of a newer tab.
-    8: ["wrong badge"],
-    // Two uploads end together. The turn of the later file encrypts the earlier one, which then asks for no turn.
-    26: ["badge stays", "never sent", "vanished", "wrong last message", "wrong messages"],
-  },
 };
 
 const now = await present();
@@ -86,10 +76,8 @@ for (const { version, commit } of RELEASES.slice(RELEASES.findIndex(({ version }
       const all = stepsOf(seed).filter(({ action }) => !FAULTY_STEPS[version]?.includes(action));
       // 0.4.0 also goes wrong with a history from before its sign-in.
       const [open, ...steps] = all.slice(all.findIndex(({ action }) => action === "openTab"));
-      const order = [seed % 2 ? [now, old] : [old, now], [open, { ...open, id: -1 }, ...steps]];
-      const known = FAULTY_SEEDS[version]?.[seed];
-      if (!known) excuses.add(await assertRight(...order, seed));
-      else assert.deepEqual(new Set((await run(...order)).faults.map(({ kind }) => kind)), new Set(known));
+      const order = [seed % 2 ? [now, old] : [old, now], withCall([open, { ...open, id: -1 }, ...steps], seed)];
+      excuses.add(await assertRight(...order, seed));
     }
     t.diagnostic(`${excuses}`);
   });

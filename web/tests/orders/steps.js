@@ -243,9 +243,13 @@ const UNSENT = {
   tooOld: [0.3, ({ node }) => ((node.forbidsErasure = true), "messages become too old to be erased")],
 };
 
-export const ACTIONS = Object.fromEntries(
-  Object.entries({ ...ELSEWHERE, ...HERE, ...UNSENT }).map(([name, [, act]]) => [name, act]),
-);
+export const ACTIONS = {
+  ...Object.fromEntries(Object.entries({ ...ELSEWHERE, ...HERE, ...UNSENT }).map(([name, [, act]]) => [name, act])),
+  call: (order) => (order.beginCall(), "a call begins, and lasts until the last step"),
+};
+
+/** Puts a call before the steps of each second pair of seeds. An older tab then keeps the socket beside a newer one. */
+export const withCall = (steps, seed) => (seed % 4 < 2 ? steps : [{ id: -2, action: "call", seed: 0 }, ...steps]);
 
 function pick(table, random) {
   let left = random() * Object.values(table).reduce((sum, [weight]) => sum + weight, 0);

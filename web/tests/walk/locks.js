@@ -3,10 +3,15 @@
 export class Locks {
   /** Requests by the name of their lock. The first one holds it. */
   #queues = new Map();
+  /** Locks that were taken from their holders: `{ name, tab, from }`. */
+  steals = [];
 
   /** Returns `navigator.locks` for a tab. */
   for(tab) {
-    return { request: (name, ...given) => this.#request(tab, name, given.length > 1 ? given[0] : {}, given.at(-1)) };
+    return {
+      request: (name, ...given) => this.#request(tab, name, given.length > 1 ? given[0] : {}, given.at(-1)),
+      query: async () => ({ held: [...this.#queues].flatMap(([name, queue]) => (queue.length ? { name } : [])) }),
+    };
   }
 
   #request(tab, name, { steal, signal }, task) {
@@ -22,6 +27,7 @@ export class Locks {
           .then(task)
           .finally(() => this.#remove(queue, request))
           .then(resolve, reject);
+      if (steal && queue.length) this.steals.push({ name, tab, from: queue[0].tab });
       if (steal) queue.shift()?.reject(new DOMException("another tab has taken the lock", "AbortError"));
       queue[steal ? "unshift" : "push"](request);
       if (queue[0] === request) request.grant();
