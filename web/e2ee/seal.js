@@ -317,13 +317,10 @@ class Encryption {
       }),
       on("regrouped", async ({ earlier, readers, watch }, change) => {
         readers.disconnected();
-        await earlier.memberships.changed(change);
         await watch.regrouped(change);
         await earlier.history.regrouped(change);
       }),
-      on("removedMembers", async ({ directory, earlier, watch }, request) =>
-        watch.removed(request.conv, await earlier.memberships.removedHere(request, directory.clock.now())),
-      ),
+      on("removedMembers", ({ watch }, request) => watch.removedHere(request)),
       onAll("erasedInGroup", ({ earlier }, events) =>
         Promise.all(events.map((event) => earlier.history.erased(event))),
       ),

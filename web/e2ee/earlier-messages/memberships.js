@@ -19,6 +19,11 @@ import { VaultBatch } from "../vault-batch.js";
  *
  * @typedef {{ conv: string, user: string, isMember: boolean, at: number, seen?: number, log?: string, era?: number }} MembershipRow
  */
+/**
+ * Returns more rows for the write that changes the memberships of these users. Runs under the lock of the vault, before that write.
+ *
+ * @typedef {(users: readonly string[]) => Promise<Change[]>} MoreRows
+ */
 
 /** Returns a value that stays until the chat misses events, or loses its data. @param {Data} data @returns {Promise<string>} */
 export async function unbrokenLog(data) {
@@ -43,9 +48,14 @@ export class Memberships {
     this.#me = me;
   }
 
+  /** Returns the last known change of each user. @param {string} conv @returns {Promise<MembershipRow[]>} */
+  of(conv) {
+    return this.#vault.all("memberships", conv);
+  }
+
   /** Returns the users whose last known event is a removal. @param {string} conv */
   async removals(conv) {
-    return new Map((await this.#of(conv)).flatMap((row) => (row.isMember ? [] : [[row.user, row]])));
+    return new Map((await this.of(conv)).flatMap((row) => (row.isMember ? [] : [[row.user, row]])));
   }
 
   /** Returns those of them who cannot have come back by a missed event. @param {string} conv */
@@ -55,22 +65,26 @@ export class Memberships {
     return rows.filter((row) => log && row.log === log && row.user !== this.#me).map(({ user }) => user);
   }
 
-  /** Takes a removal that the user has asked for on this device. Returns the users for whom it is news. @param {{ conv: string, users: string[], since: number }} request @param {number} at */
-  async removedHere({ conv, users, since }, at) {
+  /**
+   * Takes a removal that the user has asked for on this device. Returns the users for whom it is news.
+   *
+   * @param {{ conv: string, users: string[], since: number }} request @param {number} at @param {MoreRows} more
+   */
+  async removedHere({ conv, users, since }, at, more) {
     const log = await unbrokenLog(this.#data);
     const { era } = this.#data;
     return this.#vault.locked(async () => {
       // Events can have overtaken the answer.
-      const changed = (await this.#of(conv)).filter(({ seen = 0 }) => seen >= since).map(({ user }) => user);
+      const changed = (await this.of(conv)).filter(({ seen = 0 }) => seen >= since).map(({ user }) => user);
       const rest = users.filter((user) => !changed.includes(user));
-      if (rest.length)
-        await this.#vault.write(rest.map((user) => rowOf({ conv, user, isMember: false, at, log, era })));
+      const rows = rest.map((user) => rowOf({ conv, user, isMember: false, at, log, era }));
+      if (rest.length) await this.#vault.write([...rows, ...(await more(rest))]);
       return rest;
     });
   }
 
-  /** Takes a change of a group from the log. @param {Events["group"]} event */
-  async changed(event) {
+  /** Takes a change of a group from the log. @param {Events["group"]} event @param {MoreRows} more */
+  async changed(event, more) {
     const { conv, at, change } = event;
     const isMember = change === "added";
     if (!isMember && change !== "removed" && change !== "left") return;
@@ -78,12 +92,12 @@ export class Memberships {
     const log = await unbrokenLog(this.#data);
     await this.#vault.locked(async () => {
       // This device gets no changes while its user is not a member.
-      const outdated = !isMember && users.includes(this.#me) ? await this.#of(conv) : [];
+      const outdated = !isMember && users.includes(this.#me) ? await this.of(conv) : [];
       /** @type {Change[]} */
       const changes = outdated.map(({ user }) => ({ table: "memberships", key: [conv, user] }));
       changes.push(...users.map((user) => rowOf({ conv, user, isMember, at, log, era: this.#data.era })));
       if (isMember) changes.push(...(await expiredByAddition(this.#vault, this.#me, { conv, users, at })));
-      await this.#vault.write(changes);
+      await this.#vault.write([...changes, ...(await more(users))]);
     });
   }
 
@@ -111,11 +125,6 @@ export class Memberships {
       await Promise.all(messages.map(({ conv }, i) => found[i] && place(conv, found[i].key)));
       await batch.commit();
     });
-  }
-
-  /** @param {string} conv @returns {Promise<MembershipRow[]>} */
-  #of(conv) {
-    return this.#vault.all("memberships", conv);
   }
 }
 

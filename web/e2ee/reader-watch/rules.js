@@ -36,7 +36,7 @@
 const EVENT_WAIT = 2_000;
 /** The same until an own invitation has its place in the log, and until the members are loaded after an absence. */
 const PLACE_WAIT = 60_000;
-/** The same while the log is not read to its end. A node can withhold that end. */
+/** The same while the log is not read to its end, or waits for the storage. A node can withhold that end. */
 const BACKLOG_WAIT = 600_000;
 /** Time for which other devices can encrypt for a member after its removal. */
 const REMOVAL_LAG = 600_000;
@@ -57,7 +57,7 @@ export const isReaderLine = ({ change }) => /^(reader|keys)$/.test(`${change?.ch
  * Returns the time of the comparison. A clock that was set back does not delay it.
  *
  * @param {Unchecked} row
- * @param {{ isLive: boolean, since: number, unlisted: readonly Conv[] }} link `since`: start of the session, or last end of its backlog.
+ * @param {{ isLive: boolean, since: number, unlisted: readonly Conv[] }} link `since`: start of the session, or last end of a backlog or of a storage failure.
  * `unlisted`: as in `Absence`.
  * @param {number} now
  */

@@ -2,6 +2,9 @@
 //
 // Nodes name the members of a group, and the inviting device can have got other keys than this one. `rules.js` decides, and
 // `lines.js` tells the user. `absences.js` finds the members whose addition this device has missed.
+//
+// A member is explained by the announced users or by a membership row. One write changes both, and the comparison reads both
+// under the lock of the vault. Otherwise it could find a member in neither.
 
 import { unbrokenLog, usersOf } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
@@ -17,7 +20,7 @@ import { dueAt, isExplainedBy, isForeign, mayBeBack, uncheckedRow } from "./rule
 /** @import { Member } from "../mls.js" */
 /** @import { OwnDevice } from "../own-device.js" */
 /** @import { Readers } from "../readers.js" */
-/** @import { Vault } from "../vault.js" */
+/** @import { Change, Vault } from "../vault.js" */
 /** @import { KnownReaders, Unchecked } from "./rules.js" */
 /** @typedef {{ chat: ChatPort, device: OwnDevice, vault: Vault, directory: Directory, readers: Readers, memberships: Memberships }} Parts */
 
@@ -31,6 +34,9 @@ export class ReaderWatch {
   #timer;
   #liveSince = Date.now();
   #work = Promise.resolve();
+  /** Whether a write waits, and with it the events of the log. */
+  #isStalled = false;
+  #endStorageWatch;
 
   /** @param {Parts} parts */
   constructor(parts) {
@@ -41,6 +47,12 @@ export class ReaderWatch {
           joinedAway: members.filter((user) => !announced.includes(user)),
         })),
       listed: () => this.schedule(),
+    });
+    // An application can use this file with an older library.
+    this.#endStorageWatch = parts.chat.storageState?.state.subscribe((state) => {
+      const wasStalled = this.#isStalled;
+      this.#isStalled = state !== "ok";
+      if (wasStalled && !this.#isStalled) this.connected();
     });
   }
 
@@ -61,6 +73,7 @@ export class ReaderWatch {
 
   stop() {
     this.#absences.stop();
+    this.#endStorageWatch?.();
     clearTimeout(this.#timer);
   }
 
@@ -87,33 +100,27 @@ export class ReaderWatch {
     });
   }
 
-  /** Takes a change of a group from the log. @param {Events["group"]} event */
+  /** Stores a change of a group from the log, together with its memberships. @param {Events["group"]} event */
   async regrouped(event) {
+    const { memberships } = this.#parts;
     const { by, change } = event;
     const conv = /** @type {Conv} */ (event.conv);
     const users = usersOf(event);
     if (change === "created") await this.#change(conv, ({ announced = [by, ...users] }) => ({ announced }));
-    if (change === "added")
-      await this.#change(conv, ({ announced }) => ({ announced: announced && [...new Set([...announced, ...users])] }));
-    if (change === "removed" || change === "left") await this.removed(conv, users);
+    if (change === "added") await memberships.changed(event, () => this.#rowsOfAddition(conv, users));
+    if (change !== "removed" && change !== "left") return;
+    await memberships.changed(event, () => this.#rowsOfRemoval(conv, users));
+    await this.#unlist(conv, users);
   }
 
-  /** @param {Conv} conv @param {readonly string[]} users */
-  async removed(conv, users) {
-    const { chat, device, vault } = this.#parts;
-    const stays = (/** @type {string} */ user) => !users.includes(user);
-    await unlistReaders(chat, conv, stays);
-    if (stays(device.user))
-      return this.#change(conv, ({ announced, reported, joinedAway }) => ({
-        announced: announced?.filter(stays),
-        reported: reported?.filter(stays),
-        joinedAway: joinedAway?.filter(stays),
-      }));
-    // This device gets no events while its user is not a member.
-    /** @type {Unchecked[]} */
-    const waiting = await vault.all("unchecked");
-    const ended = waiting.filter((row) => row.conv === conv).map(({ id }) => ({ table: "unchecked", key: id }));
-    await vault.write([{ table: "readers", key: conv }, ...ended]);
+  /** Stores a removal that the user has asked for on this device. @param {{ conv: Conv, users: string[], since: number }} request */
+  async removedHere(request) {
+    const { directory, memberships } = this.#parts;
+    const { conv } = request;
+    const users = await memberships.removedHere(request, directory.clock.now(), (news) =>
+      this.#rowsOfRemoval(conv, news),
+    );
+    await this.#unlist(conv, users);
   }
 
   /** Returns the users in whose name an unknown key has read a conversation. @param {Conv} conv @returns {Promise<string[]>} */
@@ -131,13 +138,48 @@ export class ReaderWatch {
       }));
   }
 
+  /** @param {Conv} conv @param {readonly string[]} users */
+  async #rowsOfAddition(conv, users) {
+    const { device, memberships } = this.#parts;
+    // Members that this device has learned while its user was outside the group lack the changes of that time.
+    const hasReturned = users.includes(device.user) && (await memberships.removals(conv)).has(device.user);
+    return this.#rowsOfChange(conv, ({ announced }) => ({
+      announced: announced && !hasReturned ? [...new Set([...announced, ...users])] : undefined,
+    }));
+  }
+
+  /** @param {Conv} conv @param {readonly string[]} users @returns {Promise<Change[]>} */
+  async #rowsOfRemoval(conv, users) {
+    const { device, vault } = this.#parts;
+    const stays = (/** @type {string} */ user) => !users.includes(user);
+    if (stays(device.user))
+      return this.#rowsOfChange(conv, ({ announced, reported, joinedAway }) => ({
+        announced: announced?.filter(stays),
+        reported: reported?.filter(stays),
+        joinedAway: joinedAway?.filter(stays),
+      }));
+    // This device gets no events while its user is not a member.
+    /** @type {Unchecked[]} */
+    const waiting = await vault.all("unchecked");
+    const ended = waiting.filter((row) => row.conv === conv).map(({ id }) => ({ table: "unchecked", key: id }));
+    return [{ table: "readers", key: conv }, ...ended];
+  }
+
+  /** @param {Conv} conv @param {(row: KnownReaders) => Partial<KnownReaders>} change @returns {Promise<Change[]>} */
+  async #rowsOfChange(conv, change) {
+    const old = (await this.#parts.vault.get("readers", conv)) ?? { conv };
+    return [{ table: "readers", key: conv, row: { ...old, ...change(old) } }];
+  }
+
   /** @param {Conv} conv @param {(row: KnownReaders) => Partial<KnownReaders>} change */
   #change(conv, change) {
     const { vault } = this.#parts;
-    return vault.locked(async () => {
-      const old = (await vault.get("readers", conv)) ?? { conv };
-      await vault.write([{ table: "readers", key: conv, row: { ...old, ...change(old) } }]);
-    });
+    return vault.locked(async () => vault.write(await this.#rowsOfChange(conv, change)));
+  }
+
+  /** @param {Conv} conv @param {readonly string[]} users */
+  #unlist(conv, users) {
+    return unlistReaders(this.#parts.chat, conv, (user) => !users.includes(user));
   }
 
   /** @param {AbortSignal} lost Aborted when another tab may take over. */
@@ -152,8 +194,8 @@ export class ReaderWatch {
     const all = (await vault.all("unchecked").catch(retry)) ?? [];
     const unlisted = (all.length && (await this.#absences.unlisted().catch(retry))) || [];
     for (const row of all.sort((a, b) => a.seen - b.seen)) {
-      const link = { isLive: chat.link.value.state === "live", since: this.#liveSince, unlisted };
-      const due = dueAt(row, link, Date.now());
+      const isLive = chat.link.value.state === "live" && !this.#isStalled;
+      const due = dueAt(row, { isLive, since: this.#liveSince, unlisted }, Date.now());
       if (due > Date.now() || lost.aborted) next = Math.min(next, due);
       else await this.#check(row).catch(retry);
     }
@@ -174,13 +216,16 @@ export class ReaderWatch {
   async #checkUsers(users, group) {
     const { chat, device, memberships, vault } = this.#parts;
     const { id, conv, stream } = group;
-    await this.#learnMembers(conv, users);
-    const [removals, present] = [
-      await memberships.removals(conv),
-      { era: chat.data.era, log: await unbrokenLog(chat.data) },
-    ];
-    /** @type {KnownReaders | undefined} */
-    const known = await vault.get("readers", conv);
+    if (conv[0] === "g") await this.#learnMembers(group, users);
+    const log = await unbrokenLog(chat.data);
+    const [removals, known, stored] = await vault.locked(() =>
+      Promise.all([
+        memberships.removals(conv),
+        /** @type {Promise<KnownReaders | undefined>} */ (vault.get("readers", conv)),
+        vault.get("groups", [stream, id]),
+      ]),
+    );
+    const present = { era: chat.data.era, log };
     // This user has left the group meanwhile.
     if (conv[0] === "g" && !known?.announced) return;
     const { announced = [conv.slice(2)], reported = [], joinedAway = [] } = known ?? {};
@@ -191,8 +236,7 @@ export class ReaderWatch {
     const isListed = (/** @type {string} */ user, removal = removals.get(user)) =>
       !removal || mayBeBack(removal, present) || !isExplained(user);
     const unannounced = users.filter((user) => !isExplained(user) && !reported.includes(user));
-    const isReplaced = (await vault.get("groups", [stream, id]))?.replaced;
-    if (conv[0] === "g" && !isReplaced)
+    if (conv[0] === "g" && !stored?.replaced)
       await listReaders(
         chat,
         conv,
@@ -224,15 +268,28 @@ export class ReaderWatch {
     }));
   }
 
-  /** Believes the first members that this device sees in a group whose creation it has missed. @param {Conv} conv @param {string[]} first */
-  async #learnMembers(conv, first) {
-    const { readers, vault } = this.#parts;
-    if (conv[0] !== "g" || (await vault.get("readers", conv))?.announced) return;
-    const { users } = await readers.groupOf(conv).catch(
-      // The nodes describe a group only to its members.
-      (error) => (error.retry ? Promise.reject(error) : { users: [] }),
-    );
-    await this.#change(conv, ({ announced = [...new Set([...users, ...first])] }) => ({ announced }));
+  /** Believes the first members that this device sees in a group whose creation it has missed. @param {Unchecked} group @param {string[]} first */
+  async #learnMembers({ id, conv }, first) {
+    const { device, memberships, readers, vault } = this.#parts;
+    const ownMembership = async () =>
+      JSON.stringify((await memberships.of(conv)).find(({ user }) => user === device.user));
+    while (!(await vault.get("readers", conv))?.announced) {
+      const before = await ownMembership();
+      // The removal of this user ends the comparison.
+      if (!(await vault.get("unchecked", id))) return;
+      const { users } = await readers.groupOf(conv).catch(
+        // The nodes describe a group only to its members.
+        (error) => (error.retry ? Promise.reject(error) : { users: [] }),
+      );
+      await vault.locked(async () => {
+        // No event reports the changes between a removal of this user and the return.
+        if ((await ownMembership()) !== before) return;
+        // Additions can have overtaken the answer.
+        const added = (await memberships.of(conv)).flatMap(({ user, isMember }) => (isMember ? user : []));
+        const all = [...new Set([...users, ...first, ...added])];
+        await vault.write(await this.#rowsOfChange(conv, ({ announced = all }) => ({ announced })));
+      });
+    }
   }
 
   /** Returns the members whose keys are not in their chains, not even in reloaded ones. @param {Member[]} members @param {Unchecked} group */

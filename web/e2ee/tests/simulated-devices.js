@@ -6,6 +6,7 @@ import { Nodes } from "../../client/http.js";
 import { live } from "../../client/live.js";
 import { MessageStore } from "../../client/messages/store.js";
 import { memoryStore } from "../../client/rookery.js";
+import { StorageState } from "../../client/storage/availability.js";
 import { Data } from "../../client/storage/data.js";
 import { eventually } from "../../tests/support/eventually.js";
 import { createKeys, nextEntry, sign } from "../device-chain.js";
@@ -198,6 +199,7 @@ export class Device {
   /** Whether the user hides the online status, and has accepted nobody. */
   isHidden = false;
   link = live(/** @type {any} */ ({ state: "live" }));
+  storageState = new StorageState({ post() {} });
   /** Number of messages that this device has handled. */
   #received = 0;
   #isStopped = false;
@@ -220,6 +222,7 @@ export class Device {
     this.me = live(/** @type {any} */ ({ user, device }));
     node.devices.add(`${user}/${device}`);
     const nodes = new Nodes(node.url);
+    this.nodes = nodes;
     const main = { read: async () => (this.me.peek() ? [1] : []) };
     /** @type {any} */
     this.call = (/** @type {any} */ call, /** @type {any} */ given) =>
@@ -230,7 +233,9 @@ export class Device {
     /** @type {any} */
     const chat = {
       me: this.me,
+      user,
       link: this.link,
+      storageState: this.storageState,
       name: "test",
       options: { store: main },
       data: this.data,
