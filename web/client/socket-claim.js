@@ -11,14 +11,14 @@ export const VERSION = "0.7.0";
 /** Lock that the tabs of the web chat share during calls and other work that must not be disturbed. */
 export const BUSY_LOCK = "rookery busy";
 
-/** Interval in which a tab looks whether the others are still busy, in milliseconds. */
-const LOOK_EVERY = 3_000;
+/** Interval in which a tab checks whether the others are still busy, in milliseconds. */
+const CHECK_EVERY = 3_000;
 
 export class SocketClaim {
   /** Whether the last tab that has reported its socket is older than this one. */
   isLeaderOlder = false;
   #isYielding = false;
-  #isLooking = false;
+  #isTaking = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #take;
@@ -39,7 +39,7 @@ export class SocketClaim {
   /** The tab with the socket has stated its version. @param {string} [version] */
   heard(version = "0") {
     this.isLeaderOlder = version.localeCompare(VERSION, "en", { numeric: true }) < 0;
-    if (this.isLeaderOlder) void this.#look();
+    if (this.isLeaderOlder) void this.#takeIfDue();
     else this.#isYielding = false;
   }
 
@@ -57,24 +57,24 @@ export class SocketClaim {
   /** Takes the socket from an older tab, even from one that has taken it from this one. */
   insist() {
     this.#isYielding = false;
-    return this.#look();
+    return this.#takeIfDue();
   }
 
   get #isDue() {
     return this.isLeaderOlder && !this.#isYielding && !whileFrozen();
   }
 
-  async #look() {
-    if (!this.#isDue || this.#isLooking || !navigator.locks) return;
+  async #takeIfDue() {
+    if (!this.#isDue || this.#isTaking || !navigator.locks) return;
     clearTimeout(this.#timer);
-    this.#isLooking = true;
+    this.#isTaking = true;
     try {
       const { held = [] } = await navigator.locks.query();
       if (!this.#isDue) return;
-      if (held.some(({ name }) => name === BUSY_LOCK)) this.#timer = setTimeout(() => this.#look(), LOOK_EVERY);
+      if (held.some(({ name }) => name === BUSY_LOCK)) this.#timer = setTimeout(() => this.#takeIfDue(), CHECK_EVERY);
       else await this.#take();
     } finally {
-      this.#isLooking = false;
+      this.#isTaking = false;
     }
   }
 }

@@ -126,7 +126,7 @@ export class Tabs {
     this.#lead();
   }
 
-  /** Takes the socket from a tab of an older version, as soon as no call prevents it. */
+  /** Takes the socket from a tab of an older version, as soon as no tab is busy. */
   claimFromOlder() {
     return this.#newest.insist();
   }

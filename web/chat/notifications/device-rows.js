@@ -8,14 +8,14 @@ import { LANGUAGE_SETTING, SOUND_OFF, TEXT_HIDDEN } from "./notification-text.js
 
 /** @import { Position } from "../../client/rookery.js" */
 /** @import { Row, SessionRow, Summary } from "../../client/internal.js" */
-/** @import { Mark } from "./announced.js" */
+/** @import { Heard } from "./announced.js" */
 /** @import { InTime } from "./deadline.js" */
 
 /**
  * Rows of this device that a push needs.
  *
  * @typedef {{ talks: Map<string, Summary>, people: Map<string, any>, nicknames: Map<string, { user: string, name: string }>,
- *   requests: Map<string, true>, announced: Map<string, Mark>, session?: SessionRow, position?: Position, language?: string,
+ *   requests: Map<string, true>, announced: Map<string, Heard>, session?: SessionRow, position?: Position, language?: string,
  *   isSilenced?: boolean, isHidden?: boolean }} Stored
  */
 

@@ -18,11 +18,20 @@ import { UnreadMessages } from "./unread-messages.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Row } from "../../client/internal.js" */
-/** @import { Mark } from "./announced.js" */
+/** @import { Heard } from "./announced.js" */
 /** @import { Device } from "./device-rows.js" */
 /** @import { Push } from "./push-notification.js" */
 /** @import { Listed, Survey } from "./survey.js" */
 /** @typedef {{ isUnknown: boolean, isRequest: boolean }} Standing */
+
+/**
+ * Reason for a look.
+ *
+ * @typedef {object} Cause
+ * @property {Push} [push] Missing after a ring.
+ * @property {boolean} [hasSounded] Whether the ring has made a sound. A look makes one at most, and none beside a ring.
+ * @property {boolean} [isBesideAnother] Whether an earlier look is still running, which covers the other chats.
+ */
 
 /**
  * State of one chat.
@@ -39,9 +48,9 @@ const AT_ONCE = 4;
 /** Time for the record and the report after the notifications, in milliseconds. */
 const REPORT_WITHIN = 2_500;
 
-/** @param {ServiceWorkerRegistration} registration @param {Device} device @param {Push} [push] Missing after a ring. */
-export async function look(registration, device, push) {
-  await new Look(registration, device, await survey(device), push).run();
+/** @param {ServiceWorkerRegistration} registration @param {Device} device @param {Cause} cause */
+export async function look(registration, device, cause) {
+  await new Look(registration, device, await survey(device), cause).run();
 }
 
 /** Tells the nodes that this worker looks, before its first push. @param {string} user */
@@ -51,13 +60,13 @@ export async function reportFirstLook(user) {
 }
 
 class Look {
-  /** New marks, by their keys. @type {Map<string, Mark>} */
-  #marks = new Map();
+  /** New rows, by their keys. @type {Map<string, Heard>} */
+  #heard = new Map();
   /** Ids of the erased messages that were seen. @type {Set<string>} */
   #erased = new Set();
   #hasShown = false;
-  /** Whether a chat can have news that this look has not found. */
-  #hasGaps = false;
+  /** Whether this look covers all chats, and not only the pushed one. */
+  #coversAll;
   /** @type {Promise<{ users: string[] }> | undefined} */
   #blocked;
   #hasSounded;
@@ -70,15 +79,15 @@ class Look {
   #announced;
   #nameOf;
 
-  /** @param {ServiceWorkerRegistration} registration @param {Device} device @param {Survey} answers @param {Push} [push] */
-  constructor(registration, device, answers, push) {
+  /** @param {ServiceWorkerRegistration} registration @param {Device} device @param {Survey} answers @param {Cause} cause */
+  constructor(registration, device, answers, { push, hasSounded = false, isBesideAnother }) {
     const { announced, position } = device.stored;
     this.#registration = registration;
     this.#device = device;
     this.#survey = answers;
     this.#push = push;
-    // A look makes one sound at most, and none beside a ring.
-    this.#hasSounded = !push;
+    this.#hasSounded = hasSounded;
+    this.#coversAll = !!answers.list && !!answers.mutes && !isBesideAnother;
     this.#listed = new Map(answers.list?.chats.map((chat) => [chat.conv, chat]));
     this.#epoch = answers.list ? answers.list.epoch : position?.epoch;
     this.#announced = new Announced(announced, this.#epoch, position);
@@ -105,7 +114,7 @@ class Look {
   #chatsToRead() {
     const mayHaveNews = (/** @type {Listed} */ { conv, unread, last }) =>
       unread > 0 && (last?.n ?? Infinity) > this.#announced.upTo(conv) && this.#muteOf(conv) !== "all";
-    const others = this.#survey.mutes ? [...this.#listed.values()].filter(mayHaveNews).map(({ conv }) => conv) : [];
+    const others = this.#coversAll ? [...this.#listed.values()].filter(mayHaveNews).map(({ conv }) => conv) : [];
     const pushed = this.#push && this.#listed.get(this.#push.conv)?.unread !== 0 ? [this.#push.conv] : [];
     return /** @type {Conv[]} */ ([...new Set([...pushed, ...others])]);
   }
@@ -149,24 +158,34 @@ class Look {
     const oldest = isPushed ? Math.min(upTo, position?.n ?? 0) : upTo;
     const unread = await pages.find({ readUpTo: listed.read_up_to, blocked, passed }, oldest);
     for (const mid of pages.erased) this.#erased.add(mid);
-    // An earlier look can have passed over a reply, if this device lacks the answered message. A tab would have found out.
-    const passedAfter = Math.max(oldest, this.#announced.ownMark(conv));
-    const fresh = unread.filter(({ n = 0 }) => n > (n === passed?.n ? passedAfter : upTo));
+    const fresh = unread.filter(({ n = 0 }) => n > (n === passed?.n ? this.#passedUpTo(conv) : upTo));
     const hasMore = fresh.length > 0 && !passed && !pages.reaches(upTo);
     const count = Math.max(fresh.length, hasMore ? this.#announced.newAmong(conv, listed.unread) : 0);
     const wantsSound = hasMore || fresh.some((row) => !isSoundless(row));
     return { count, wantsSound, n: pages.newest, messages: { pages, unread, fresh } };
   }
 
+  /**
+   * Returns the newest entry up to which no message that has passed a mute is news. An earlier look can have missed such a
+   * message, as it does a reply if this device lacks the answered one. A tab misses none.
+   *
+   * @param {Conv} conv
+   */
+  #passedUpTo(conv) {
+    const byTab = Math.min(this.#announced.floor, this.#device.stored.position?.n ?? 0);
+    return Math.max(byTab, this.#announced.notifiedUpTo(conv));
+  }
+
   /** Judges a chat by the list or by its push, without its messages. @param {Conv} conv @returns {Finding} */
   #estimate(conv) {
+    const { list } = this.#survey;
     const listed = this.#listed.get(conv);
     const push = conv === this.#push?.conv ? this.#push : undefined;
-    // Only a push tells that a message has passed a mute.
-    const isUndecided = !push && this.#muteOf(conv) !== "none";
-    this.#hasGaps ||= isUndecided;
-    const n = listed && this.#muteOf(conv) === "none" ? (listed.last?.n ?? this.#survey.list?.n) : push?.n;
-    const isNews = !isUndecided && (n ?? Infinity) > this.#announced.upTo(conv);
+    const isMuted = this.#muteOf(conv) !== "none";
+    const n = listed && !isMuted ? (listed.last?.n ?? list?.n) : push?.n;
+    // Only a push tells that a message has passed a mute. One from before a restore can name an entry that the log has lost.
+    if ((isMuted && !push) || (n ?? 0) > (list?.n ?? Infinity)) return { count: 0, wantsSound: false, n: 0 };
+    const isNews = (n ?? Infinity) > (isMuted ? this.#passedUpTo(conv) : this.#announced.upTo(conv));
     const count = isNews ? this.#announced.newAmong(conv, listed?.unread ?? push?.unread ?? 1) || 1 : 0;
     return { count, wantsSound: isNews, n: n ?? 0 };
   }
@@ -194,7 +213,7 @@ class Look {
       silent,
     });
     this.#hasShown ||= isShown;
-    if (n > this.#announced.ownMark(conv)) this.#marks.set(conv, { n, epoch: this.#epoch, unread });
+    if (n > this.#announced.notifiedUpTo(conv)) this.#heard.set(conv, { n, epoch: this.#epoch, unread });
   }
 
   /** Browsers end a subscription whose pushes show nothing. All such pushes share one notification. */
@@ -208,27 +227,27 @@ class Look {
 
   /** End of the log, if all chats up to there were examined. */
   get #examined() {
-    const { list, mutes } = this.#survey;
-    return list?.isWhole && mutes && !this.#hasGaps ? { n: list.n, epoch: list.epoch } : undefined;
+    const { list } = this.#survey;
+    return this.#coversAll && list?.isWhole ? { n: list.n, epoch: list.epoch } : undefined;
   }
 
   async #record() {
     const examined = this.#examined;
-    if (examined && examined.n > this.#announced.floor) this.#marks.set(ALL_CHATS, examined);
-    const rows = [...this.#marks].map(
-      ([key, mark]) =>
+    if (examined && examined.n > this.#announced.floor) this.#heard.set(ALL_CHATS, examined);
+    const rows = [...this.#heard].map(
+      ([key, row]) =>
         /** @type {[string[], unknown]} */ ([
           [ANNOUNCED, key],
-          [key, mark],
+          [key, row],
         ]),
     );
     if (rows.length && this.#device.stored.session) await writeRows(this.#device.user, rows);
   }
 
   async #report() {
-    const { nodes, list, mutes } = this.#survey;
+    const { nodes } = this.#survey;
     const { session } = this.#device.stored;
-    if (!nodes || !session || !list || !mutes) return;
+    if (!nodes || !session || !this.#coversAll) return;
     // After a ring, the push of the missed call must still come, to end that ring.
     const upTo = this.#push && this.#examined?.epoch ? this.#examined : {};
     await nodes.call("POST /v1/push/looks", { device: session.device, ...upTo }, session.token);

@@ -24,7 +24,7 @@ const LOAD_WITHIN = 6_500;
 /** Time for a read of the database while a tab is open. A stopped tab can block the database for good. */
 const READ_WITHIN = 2_000;
 /** Time for which a look waits for the previous one, whose record it needs. */
-const TURN_WITHIN = 2_500;
+const TURN_WITHIN = 3_500;
 /** Time for which a ring stays on the screen, in milliseconds. Browsers stop an idle service worker after 30 seconds. */
 const RING_SHOWN = 25_000;
 
@@ -41,10 +41,13 @@ let lastLook = Promise.resolve();
 export async function showPush(registration, push, hasTab) {
   const { user, kind } = push;
   if (kind === "test") return onDevice(user, hasTab, (device) => showTest(registration, device));
-  const isCall = kind === "signal";
   // The caller does not wait long, so the ring goes first. It can be the only push that its service has kept.
-  if (isCall && !(await onDevice(user, hasTab, (device) => showRing(registration, device, push)))) return;
-  const looked = onDevice(user, hasTab, (device) => look(registration, device, isCall ? undefined : push), lastLook);
+  const ring = kind === "signal" && (await onDevice(user, hasTab, (device) => showRing(registration, device, push)));
+  if (ring && !ring.hasSession) return;
+  const cause = ring ? { hasSounded: ring.hasSounded } : { push };
+  const work = (/** @type {Device} */ device, /** @type {boolean} */ isBesideAnother) =>
+    look(registration, device, { ...cause, isBesideAnother });
+  const looked = onDevice(user, hasTab, work, lastLook);
   lastLook = Promise.allSettled([looked]);
   await looked;
 }
@@ -52,18 +55,18 @@ export async function showPush(registration, push, hasTab) {
 /**
  * Runs work with the rows and the language of this device, within the time of a push.
  *
- * @template R @param {string} user @param {boolean} hasTab @param {(device: Device) => Promise<R>} work
- * @param {Promise<unknown>} [earlier] Work that should end first.
+ * @template R @param {string} user @param {boolean} hasTab @param {(device: Device, isEarly: boolean) => Promise<R>} work
+ * @param {Promise<unknown>} [earlier] Work that should end first. `isEarly` says that it has not.
  */
 const onDevice = (user, hasTab, work, earlier) =>
   withDeadline(LOAD_WITHIN, async (inTime) => {
-    if (earlier) await withDeadline(TURN_WITHIN, (soon) => soon(earlier));
+    const isEarly = !!earlier && !(await withDeadline(TURN_WITHIN, (soon) => soon(earlier.then(() => true))));
     /** @template T @param {Promise<T>} read */
     const inReadTime = (read) => inTime(hasTab ? withDeadline(READ_WITHIN, (soon) => soon(read)) : read);
     const stored = (await inReadTime(readDevice(user))) ?? NOTHING_STORED;
     // The catalogue can come from a node.
     await inTime(useLanguage(chooseLanguage(stored.language)));
-    return work({ user, stored, inTime, inReadTime });
+    return work({ user, stored, inTime, inReadTime }, isEarly);
   });
 
 /** @param {ServiceWorkerRegistration} registration @param {Device} device */
@@ -72,7 +75,7 @@ async function showTest(registration, { stored }) {
   await showInTray(registration, "Rookery", { body, tag: "test", silent: !!stored.isSilenced });
 }
 
-/** Returns whether the device has a session. @param {ServiceWorkerRegistration} registration @param {Device} device @param {Push} push */
+/** @param {ServiceWorkerRegistration} registration @param {Device} device @param {Push} push */
 async function showRing(registration, device, { conv, since_ms: since = 0 }) {
   const { user, stored, inTime, inReadTime } = device;
   const { session } = stored;
@@ -82,6 +85,7 @@ async function showRing(registration, device, { conv, since_ms: since = 0 }) {
   // Nodes below level 3 know no mutes. The call of a muted person still rings.
   const isMuted = conv[0] === "g" && isQuiet({ archived, mutedUntil });
   const { title, icon } = await senderOf(device, namesOn(device), conv, { isUnknown });
+  const silent = !!stored.isSilenced || isMuted || isUnknown;
   await showInTray(registration, title, {
     body: isRequest ? t("Message request") : t("Incoming call"),
     icon,
@@ -89,12 +93,12 @@ async function showRing(registration, device, { conv, since_ms: since = 0 }) {
     requireInteraction: !isUnknown,
     tag: isRequest ? conv : callTag(conv),
     data: { user, conv, isPush: true, rangAt: since },
-    silent: !!stored.isSilenced || isMuted || isUnknown,
+    silent,
   });
   if (!isRequest) await inReadTime(writeRows(user, [pushedRing(conv, since || Date.now())]));
   // The event must not wait for this timer: Chrome would hold back the next push.
   if (canReplace()) setTimeout(() => void endRing(registration, conv, since).catch(console.warn), RING_SHOWN);
-  return !!session;
+  return { hasSession: !!session, hasSounded: !silent };
 }
 
 /**

@@ -8,7 +8,7 @@ import { withDeadline } from "./deadline.js";
 /** @import { Nodes } from "../../client/internal.js" */
 /** @import { Device } from "./device-rows.js" */
 /** @typedef {Calls["GET /v1/conversations"]["ok"]["conversations"][number]} Listed */
-/** Chats, the newest first. `n`: end of the log. `isWhole`: no later page can have news. @typedef {{ chats: Listed[], n: number, epoch?: string, isWhole: boolean }} List */
+/** Chats, the newest first. `n`: end of the log. `isWhole`: no page has failed. @typedef {{ chats: Listed[], n: number, epoch?: string, isWhole: boolean }} List */
 /** Each part is missing if no node has answered in time. @typedef {{ nodes?: Nodes, list?: List, mutes?: Calls["GET /v1/push/mutes"]["ok"] }} Survey */
 
 /** Sizes of the pages of chats. No tray holds more notifications. */

@@ -6,7 +6,7 @@ import { reachability } from "./reachability.js";
 
 /** @import { Client } from "../../client/internal.js" */
 /** @import { Conv, Message } from "../../client/rookery.js" */
-/** @import { Mark } from "./announced.js" */
+/** @import { Heard } from "./announced.js" */
 
 /** Shortest time between two records of what the user has seen, in milliseconds. */
 const SEEN_EVERY = 1_000;
@@ -15,7 +15,7 @@ const SEEN_EVERY = 1_000;
 export async function readAnnounced({ data }, conv) {
   const read = async (/** @type {string} */ key) =>
     (data.isClosed ? undefined : await data.store?.read(ANNOUNCED, { from: key, to: key })) ?? [];
-  const rows = /** @type {[string, Mark][]} */ ((await Promise.all([conv, ALL_CHATS].map(read))).flat());
+  const rows = /** @type {[string, Heard][]} */ ((await Promise.all([conv, ALL_CHATS].map(read))).flat());
   return new Announced(rows, data.position?.epoch);
 }
 
@@ -26,16 +26,16 @@ export async function isAnnounced(chat, { conv, mid }) {
   return upTo > 0 && ((await chat.messages.find(conv, mid))?.n ?? Infinity) <= upTo;
 }
 
-/** Records a notification of this tab. @param {Client} chat @param {Conv} conv @param {Mark} mark */
-export async function recordNotification({ data }, conv, mark) {
-  if (!data.isClosed) await data.commit([{ table: ANNOUNCED, key: conv, row: [conv, mark] }]);
+/** Records a notification of this tab. @param {Client} chat @param {Conv} conv @param {Heard} heard */
+export async function recordNotification({ data }, conv, heard) {
+  if (!data.isClosed) await data.commit([{ table: ANNOUNCED, key: conv, row: [conv, heard] }]);
 }
 
 /** Records all that this device receives while the user attends to it. Chats that stay unread are no news then. @param {Client} chat */
 export function recordSeen(chat) {
-  /** Newest position that the user has seen. @type {Mark | undefined} */
+  /** Newest position that the user has seen. @type {Heard | undefined} */
   let seen;
-  /** @type {Mark | undefined} */
+  /** @type {Heard | undefined} */
   let stored;
   let timer = 0;
   const store = () => {
@@ -44,24 +44,25 @@ export function recordSeen(chat) {
     if (seen && seen !== stored) void storeSeen(chat, (stored = seen)).catch(console.warn);
   };
   const note = () => {
-    if (reachability.value !== "on") return;
+    // Without a connection, the position can be behind that of the service worker, or belong to an earlier log.
+    if (reachability.value !== "on" || chat.link.value.state !== "live") return;
     seen = chat.data.position;
     timer ||= window.setTimeout(store, SEEN_EVERY);
   };
-  for (const source of [chat.conversations, reachability]) source.subscribe(() => attention.value && note());
+  for (const source of [chat.conversations, chat.link, reachability]) source.subscribe(() => attention.value && note());
   attention.subscribe((isAttended) => {
     note();
     if (!isAttended) store();
   });
 }
 
-/** Stores the mark of all chats, and deletes the marks that it makes needless. @param {Client} chat @param {Mark} seen */
+/** Stores the row of all chats, and deletes the rows that it makes needless. @param {Client} chat @param {Heard} seen */
 async function storeSeen({ data }, { n, epoch }) {
   if (data.isClosed || epoch !== data.position?.epoch) return;
   // A hidden page can freeze at any moment, so the write does not wait for the read.
   await data.commit([{ table: ANNOUNCED, key: ALL_CHATS, row: [ALL_CHATS, { n, epoch }] }]);
   if (data.isClosed) return;
-  const rows = /** @type {[string, Mark][]} */ ((await data.store?.read(ANNOUNCED, { from: "", to: "\uffff" })) ?? []);
-  const needless = rows.filter(([key, mark]) => key !== ALL_CHATS && mark.epoch === epoch && mark.n <= n);
+  const rows = /** @type {[string, Heard][]} */ ((await data.store?.read(ANNOUNCED, { from: "", to: "\uffff" })) ?? []);
+  const needless = rows.filter(([key, row]) => key !== ALL_CHATS && row.epoch === epoch && row.n <= n);
   if (needless.length && !data.isClosed) await data.commit(needless.map(([key]) => ({ table: ANNOUNCED, key })));
 }

@@ -156,8 +156,8 @@ async function append(registration, title, options, earlier) {
 }
 
 /**
- * Closes a notification, and again when WebKit permits it. If the page or the worker ends before that, the next visit or
- * push finds the notification outdated.
+ * Closes a notification, and again when WebKit permits it. If the page or the worker ends before that, the next visit
+ * finds the notification outdated. So does the next push, if its chat is read.
  *
  * @param {ServiceWorkerRegistration} registration @param {Notification} notification
  */

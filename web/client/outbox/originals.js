@@ -15,5 +15,5 @@ export const hasOriginal = ({ kind, body, progress }) =>
 /** Whether a tab of 0.5.0 has refused a row because it cannot see the original. @param {OutboxRow} row */
 export const isWronglyLost = (row) => row.refusal?.reasonCode === "file_lost" && hasOriginal(row);
 
-/** Takes the socket back from an older tab. An open page of 0.6.0 has its own version of this module. @param {Host & Partial<Pick<TabHost, "tabs">>} chat */
+/** Takes the socket back from an older tab, as soon as no tab is busy. An open page of 0.6.0 links with this name. @param {Host & Partial<Pick<TabHost, "tabs">>} chat */
 export const ensurePreparingLeader = (chat) => chat.tabs?.claimFromOlder?.();

@@ -561,9 +561,10 @@ fn send(mailbox: &Mailbox, cache: &GroupMessageCache, notices: Vec<Notice>, out:
             notice.sender = sender_of(&entries).unwrap_or(notice.sender);
             notice.urgent = entries.first().is_some_and(|entry| entry.what.is_urgent());
         }
-        if notice.services != Services::Operator
-            && mailbox.looking_browsers().contains(&notice.device)
-        {
+        // The token of a dormant browser has usually expired, and it then cannot look.
+        let looks = mailbox.looking_browsers().contains(&notice.device)
+            && !mailbox.is_dormant(&notice.device);
+        if looks && notice.services != Services::Operator {
             let services = Services::LookingBrowser;
             out.push(Output::Wake(Box::new(Notice { services, ..notice.clone() })));
             if notice.services == Services::Browser {

@@ -6,7 +6,7 @@
 //!
 //! Owns      volatile state only: the last look of each browser, and the group pushes since then.
 //! Promises  a group's first push after a look leaves at once, and so do direct messages, mentions
-//!           and replies. A held push leaves after its pause, or with the next report.
+//!           and replies. After the pause, or with the next report, one push leaves for all held ones.
 //! Never     holds a push for a browser that has not reported any look.
 //! Fails by  forgetting. The next leader begins without pauses.
 

@@ -118,6 +118,24 @@ fn a_look_spares_only_the_pushes_of_its_own_log() {
 }
 
 #[test]
+fn the_senders_learn_that_a_browser_looks_unless_it_is_dormant() {
+    let mut bench = looking_club(false).bench;
+    let services = |bench: &Bench| {
+        let info = PendingCursors::default().reachable(&user("bob"), &bench.mailbox).remove(0);
+        let one = notice(&user("bob"), &bench.mailbox, &info, &conv("ann"), Number(1));
+        let mut out = Vec::new();
+        send(&bench.mailbox, &bench.cache, vec![one], &mut out);
+        let of = |output| if let Output::Wake(it) = output { Some(it.services) } else { None };
+        out.into_iter().filter_map(of).collect::<Vec<_>>()
+    };
+    assert_eq!(services(&bench), [Services::LookingBrowser, Services::Operator]);
+    bench.now = Duration::from_secs(40 * 86_400);
+    let now = bench.wall();
+    bench.mailbox.expire(now, &mut Vec::new());
+    assert_eq!(services(&bench), [Services::Browser]);
+}
+
+#[test]
 fn the_service_of_the_operator_hears_the_same_with_a_backoff() {
     let mut released = Club::new(false);
     released.set(people::Call::Mute(until(Timestamp(0))));
