@@ -70,7 +70,7 @@ export class TalkList extends LiveElement {
   /** Place of a prompt. It comes later than the conversations, so it stands below them, where it moves none. */
   offer = el("div", { class: "offer", "data-unstored": "" });
   /** Place of the line that says that this device cannot be notified. The same holds for it. */
-  statusLine = el("div", { class: "status-line", "data-unstored": "" });
+  statusLine = el("div", { class: "status-line", role: "status", "data-unstored": "" });
   #skeleton = skeleton("items", 8);
   /** Whether the list has been up to date once. Until then, an empty one may still get chats. */
   #isLoaded = false;
