@@ -40,7 +40,7 @@ browserTest("a new account has room for seven chats, one notice, and a button ne
     for (let number = 1; number <= 7; number++) await chat.createGroup(`Group ${number}`, []);
   });
   const notices = ann.locator(".offer section, .link-place > .shown").filter({ visible: true });
-  const rows = ann.locator("talk-row");
+  const [rows, button] = [ann.locator("talk-row"), ann.getByRole("button", { name: "New chat" })];
   for (const [text, answer] of [
     ["Back up your chats", "Not now"],
     ["This browser may delete your chats", "Got it"],
@@ -48,12 +48,13 @@ browserTest("a new account has room for seven chats, one notice, and a button ne
     await notices.filter({ hasText: text }).waitFor();
     await checkAccessibility(ann, text);
     await becomes(
-      () => Promise.all([notices, rows.first(), rows.nth(6)].map((each) => each.boundingBox())),
-      ([notice, first, last]) => notice?.y < first?.y && last?.y + last?.height <= 844,
+      () => Promise.all([notices, rows.nth(6), button].map((each) => each.boundingBox())),
+      ([notice, ...above]) =>
+        above.every((box) => box?.y + box?.height <= notice?.y) && notice.y + notice.height <= 844,
     );
     await press(ann, answer);
   }
-  const button = ann.getByRole("button", { name: "New chat" });
+  await press(ann.locator(".status-line"), "Dismiss");
   await becomes(
     () => button.boundingBox(),
     (box) => box?.x > 300 && box.y > 740,
