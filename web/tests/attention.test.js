@@ -42,26 +42,42 @@ browserTest(
   },
 );
 
-browserTest("a message behind a sheet stays unread, and one beside the third column does not", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.plainClient("Ann"), visit.join("Bob", { options: { viewport: PHONE } })]);
-  const talk = ann.talk(`u:${visit.user("bob")}`);
-  const isRead = () => until(talk.messages, (all) => all.at(-1)?.state === "read");
-  const unread = () => bob.locator("talk-list").evaluate(({ chat }) => chat.unread.value);
-  await talkTo(bob, visit.user("ann"));
-  await say(bob, "Hello");
+browserTest(
+  "a message behind a sheet or a menu stays unread, and one beside the third column does not",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([
+      visit.plainClient("Ann"),
+      visit.join("Bob", { options: { viewport: PHONE } }),
+    ]);
+    const talk = ann.talk(`u:${visit.user("bob")}`);
+    const isRead = () => until(talk.messages, (all) => all.at(-1)?.state === "read");
+    const unread = () => bob.locator("talk-list").evaluate(({ chat }) => chat.unread.value);
+    await talkTo(bob, visit.user("ann"));
+    await say(bob, "Hello");
 
-  await bob.locator("talk-view .identity").click();
-  await bob.locator("dialog:modal").waitFor();
-  await talk.send("Behind the sheet");
-  await messages(bob).filter({ hasText: "Behind the sheet" }).waitFor({ state: "attached" });
-  await settled(bob);
-  assert.equal(await unread(), 1);
-  await bob.keyboard.press("Escape");
-  await isRead();
+    await bob.locator("talk-view .identity").click();
+    await bob.locator("dialog:modal").waitFor();
+    await Promise.all(["One", "Two", "Behind the sheet"].map((text) => talk.send(text)));
+    await messages(bob).filter({ hasText: "Behind the sheet" }).waitFor({ state: "attached" });
+    await settled(bob);
+    assert.equal(await unread(), 3);
+    await bob.keyboard.press("Escape");
+    await isRead();
+    await bob.locator("message-list").getByText("3 unread messages").waitFor();
 
-  await bob.setViewportSize({ width: 1300, height: 800 });
-  await bob.locator("talk-view .identity").click();
-  await bob.locator("dialog.docked").waitFor();
-  await talk.send("Beside the column");
-  await isRead();
-});
+    await messages(bob).getByText("Hello").click({ button: "right" });
+    await bob.locator(".menu").waitFor();
+    await talk.send("Behind the menu");
+    await messages(bob).filter({ hasText: "Behind the menu" }).waitFor({ state: "attached" });
+    await settled(bob);
+    assert.equal(await unread(), 1);
+    await bob.keyboard.press("Escape");
+    await isRead();
+
+    await bob.setViewportSize({ width: 1300, height: 800 });
+    await bob.locator("talk-view .identity").click();
+    await bob.locator("dialog.docked").waitFor();
+    await talk.send("Beside the column");
+    await isRead();
+  },
+);

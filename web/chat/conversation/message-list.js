@@ -151,8 +151,12 @@ export class MessageList extends LiveElement {
       this.#complete = false;
       this.#more("up");
     });
-    this.watch(attention, () => this.#look());
-    this.watch(layerChanges, () => this.#look());
+    const lookAgain = () => {
+      this.#look();
+      this.#showDown(this.#down.hasAttribute("hidden"));
+    };
+    this.watch(attention, lookAgain);
+    this.watch(layerChanges, lookAgain);
     // The input grows, the keyboard of a phone appears, the window gets another width.
     const resize = new ResizeObserver(() => {
       this.#height = this.#scroll.clientHeight;
@@ -321,13 +325,17 @@ export class MessageList extends LiveElement {
     if (list[0]?.sharedBy && list[0].key !== before[0]?.key) this.#complete = false;
     const newest = list.at(-1);
     const arrived = newest && this.#opened && newest.key !== before.at(-1)?.key;
-    if (arrived && countsAsUnread(newest) && !this.#isInSight()) {
-      this.#line =
-        this.#line && !this.#isSeen(this.#line.key)
-          ? { key: this.#line.key, count: this.#line.count + 1 }
-          : { key: newest.key, count: 1 };
-    }
+    if (arrived && !this.#isInSight()) this.#countUnseen(list, before.at(-1));
     this.#requestDraw();
+  }
+
+  /** Adds the messages after the former last one to the line of the unread ones. @param {readonly Message[]} list @param {Message} [last] */
+  #countUnseen(list, last) {
+    const known = last ? indexOf(list, last.key) : -1;
+    const added = list.slice(known < 0 ? -1 : known + 1).filter(countsAsUnread);
+    if (!added.length) return;
+    const line = this.#line && !this.#isSeen(this.#line.key) ? this.#line : { key: added[0].key, count: 0 };
+    this.#line = { key: line.key, count: line.count + added.length };
   }
 
   /** Draws all changes since the last frame. Returns the function that then puts the view into its place. */
@@ -537,7 +545,7 @@ export class MessageList extends LiveElement {
 
   /** Whether the user looks at the page, and nothing hides the lowest message on the screen. */
   #isInSight() {
-    return isAttended() && !isCovered(this, () => this.#place.last);
+    return isAttended() && !isCovered(this, () => this.#place.last?.querySelector(".bubble"));
   }
 
   /** Reports visible messages as read, if the user is looking. A frame that is due does so after it has drawn. */

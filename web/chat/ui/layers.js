@@ -106,14 +106,15 @@ export function closeLayers(isChosen = () => true) {
 }
 
 /**
- * Whether a part of a conversation is behind a modal dialog or another layer, or is leaving the screen.
+ * Whether a part of a conversation is behind a modal dialog, a menu or another layer, or is leaving the screen.
  *
- * @param {Element} part @param {() => Element | undefined} focus Finds the element in it that matters. Called only beside another layer.
+ * @param {Element} part @param {() => Element | null | undefined} focus Finds the element in it that matters. Called only beside another layer.
  */
 export function isCovered(part, focus) {
   const elements = stack.layers.flatMap(({ element }) => element ?? []);
   const others = elements.filter((element) => !element.contains(part));
-  if (others.length === elements.length || document.querySelector("dialog:modal")) return true;
+  // The menu of a message blurs all other messages.
+  if (others.length === elements.length || document.querySelector("dialog:modal, .menu")) return true;
   return others.some((element) => overlap(element.getBoundingClientRect(), (focus() ?? part).getBoundingClientRect()));
 }
 
