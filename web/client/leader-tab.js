@@ -6,7 +6,7 @@ import { dropOrphanedEdits } from "./edit-drafts.js";
 import { EraseRequests, canBeEraseRequest } from "./erase-requests.js";
 import { mayErase, orderIn } from "./erasure.js";
 import { Refusal, offline } from "./http.js";
-import { loadFiles } from "./media/loaders.js";
+import { loadFiles, loadSend } from "./media/loaders.js";
 import { completeStates } from "./message-actions.js";
 import { ExpiryKeeper } from "./messages/expiry-keeper.js";
 import { migrate } from "./messages/migration.js";
@@ -120,7 +120,7 @@ export class Leader {
     this.dispatcher = new Dispatcher(
       chat,
       {
-        upload: async (cid, options) => (await import("./media/send.js")).upload(chat, cid, options),
+        upload: async (cid, options) => (await loadSend()).upload(chat, cid, options),
         encrypt: async (row) => (await import("./seal.js")).encrypt(chat, row),
         isObsolete: ({ kind, at }) => isLatePress(kind, at),
         held: ({ conv }) => this.catchUp?.want(conv),

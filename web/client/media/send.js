@@ -296,12 +296,17 @@ async function convert(chat, kept, written, { signal, onProgress, onChange }) {
 /** Deletes the content of a message that is not sent. @param {Host} chat @param {string} key */
 export const dropContent = (chat, key) => filesOf(chat).drop(key);
 
+const importPrepare = () => import("./prepare.js");
+/** @type {Promise<unknown>} */
+let lastImport = Promise.resolve();
+
 /**
  * @param {Blob} content @param {Written} info @param {() => Promise<boolean>} [mayDecode]
  * @returns {Promise<{ content: Blob, info: MediaFile, mayHaveLocation?: boolean, hasCutPart?: boolean }>}
  */
 async function prepare(content, { prepare: quality, ...info }, mayDecode) {
-  const { prepareFile } = await import("./prepare.js");
+  // Simultaneous imports would resolve in any order, and so would the photos take their turns.
+  const { prepareFile } = await (lastImport = lastImport.then(importPrepare, importPrepare));
   const typed = new File([content], info.name ?? "", { type: info.type });
   const options = { best: quality === "best", mayDecode };
   const { file, mayHaveLocation, hasCutPart, ...found } = await prepareFile(typed, options);

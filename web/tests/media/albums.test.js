@@ -159,3 +159,21 @@ browserTest("each photo of an album has its own actions, also long after it was 
   await makeContacts(scene.ann, eve);
   await actOnOldPhoto(scene, eve);
 });
+
+browserTest("the photos of an album are prepared in the order of their choice", async (visit) => {
+  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
+  await makeContacts(ann, bob);
+  await talkTo(ann, bob.user);
+  const colours = Array.from({ length: 12 }, (_, index) => `hsl(${index * 30} 50% 50%)`);
+  const files = await Promise.all(colours.map((colour, index) => photo(ann, colour, 600 - index * 40)));
+  await ann.locator("talk-list").evaluate(({ chat }) => {
+    const prepared = (window.prepared = new Set());
+    chat.on("changed", (changes) => {
+      for (const { table, row } of changes)
+        if (table === "outbox" && row?.body?.includes('"attempts"')) prepared.add(row.client.place);
+    });
+  });
+  await (await attach(ann, "Photos and videos", files)).getByRole("button", { name: "Send", exact: true }).click();
+  await becomes(() => ann.evaluate(() => window.prepared.size), files.length);
+  assert.deepEqual(await ann.evaluate(() => [...window.prepared]), [...files.keys()]);
+});
