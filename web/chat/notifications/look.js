@@ -264,7 +264,8 @@ class Look {
         const messageAt = push ? Math.max(pushedAt, listed?.last?.at ?? -Infinity) : -Infinity;
         return !isRingOver(data, messageAt, Date.now());
       }
-      if (!listed) return true;
+      // A tab or another look can have announced a message that is newer than the list.
+      if (!listed || data.shownAt > (this.#survey.list?.askedAt ?? 0)) return true;
       if (!listed.unread || !data.lines?.length) return listed.unread > 0;
       return remainingLines(data.lines, listed.read_up_to, this.#erased, canReplace());
     });

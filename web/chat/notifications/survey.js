@@ -8,7 +8,7 @@ import { withDeadline } from "./deadline.js";
 /** @import { Nodes } from "../../client/internal.js" */
 /** @import { Device } from "./device-rows.js" */
 /** @typedef {Calls["GET /v1/conversations"]["ok"]["conversations"][number]} Listed */
-/** Chats, the newest first. `n`: end of the log. `isWhole`: no page has failed. @typedef {{ chats: Listed[], n: number, epoch?: string, isWhole: boolean }} List */
+/** Chats, the newest first. `n`: end of the log. `isWhole`: no page has failed. @typedef {{ chats: Listed[], n: number, epoch?: string, askedAt: number, isWhole: boolean }} List */
 /** Each part is missing if no node has answered in time. @typedef {{ nodes?: Nodes, list?: List, mutes?: Calls["GET /v1/push/mutes"]["ok"] }} Survey */
 
 /** Sizes of the pages of chats. No tray holds more notifications. */
@@ -33,10 +33,11 @@ async function listChats({ stored, inTime }, nodes) {
   let list;
   /** @type {string | undefined} */
   let cursor;
+  const askedAt = Date.now();
   for (const limit of PAGES) {
     const page = await inTime(nodes.call("GET /v1/conversations", { limit, cursor }, stored.session?.token));
     if (!page) return list;
-    list ??= { chats: [], n: page.n, epoch: page.epoch, isWhole: false };
+    list ??= { chats: [], n: page.n, epoch: page.epoch, askedAt, isWhole: false };
     list.chats.push(...page.conversations);
     ({ cursor } = page);
     const { floor } = new Announced(stored.announced, list.epoch, stored.position);
