@@ -18,7 +18,9 @@ const contentOf = (messages) => messages.filter(({ change }) => !change);
 
 /** What the log says about each message. */
 class Model {
-  constructor({ node, copied, edits, excuses, hasReleasedTabs }) {
+  constructor(order) {
+    const { node, copied, edits, excuses, hasReleasedTabs } = order;
+    this.order = order;
     this.excuses = excuses;
     this.hasReleasedTabs = hasReleasedTabs;
     this.node = node;
@@ -71,6 +73,15 @@ class Model {
 
   messages(conv) {
     return inOrder(this.node.messages.filter((row) => row.conv === conv && !isSilent(row) && !this.isDeleted(row)));
+  }
+
+  /** Returns the last message of a list that shows `last`. A half-done deletion can have removed the rows of newer ones. */
+  lastListed(conv, last) {
+    const { order } = this;
+    const isStored = ({ mid }) =>
+      order.browser.rows.some(({ key, value }) => key[0] === "messages" && value.mid === mid);
+    const isRemoved = (row) => row.mid !== last?.mid && order.isHalfDeleted(conv) && !isStored(row);
+    return this.messages(conv).findLast((row) => !this.excuse("half-done deletion", isRemoved(row)));
   }
 
   /** Returns the texts that a device may show for a message. */
@@ -175,7 +186,7 @@ async function scrollToStart(tab, conv) {
 
 function checkList(model, tab, conv, expect) {
   const { last, unread = 0, mentioned = false } = entryOf(tab, conv) ?? {};
-  const row = model.messages(conv).at(-1);
+  const row = model.lastListed(conv, last);
   const shown = last && textOf(last);
   const expectUnlessTouched = (kind, isRight, text) =>
     expect(kind, isRight || model.excuse("list after a restore", model.isTouched(conv)), text);
