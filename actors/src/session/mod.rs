@@ -62,7 +62,7 @@ pub struct Limits {
     pub first_attach: Duration,
     /// Maximum wait for the answer to a question, and of a send for a reachable leader. Sends wait
     /// three times as long for a leader that is only slow. On a node that is cut off, the same
-    /// times limit later attachments and watches.
+    /// times limit attachments and watches.
     pub leader_wait: Duration,
     /// Time without an answer after which the session first repeats a request.
     pub answer: Duration,

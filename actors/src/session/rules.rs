@@ -50,6 +50,8 @@ pub struct Session {
     retries: u8,
     /// Time since which the node is cut off from the user's mailbox.
     cut_off_since: Option<Duration>,
+    /// Whether `cut_off_since` comes from a report. Until the first one, it is an assumption.
+    is_reach_known: bool,
     deferral: Deferral,
     /// Time of the last report of client activity to the leader.
     alive: Option<Duration>,
@@ -135,6 +137,7 @@ impl Session {
             has_leader: false,
             retries: 0,
             cut_off_since: Some(Duration::ZERO),
+            is_reach_known: false,
             deferral: Deferral::default(),
             alive: None,
             pending: None,

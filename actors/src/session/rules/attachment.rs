@@ -182,7 +182,7 @@ impl Session {
     /// Returns the time at which the session gives up an attachment that it awaits since `since`.
     pub(super) fn attachment_deadline(&self, since: Duration) -> Option<Duration> {
         match self.epoch {
-            None => Some(since + self.limits.first_attach),
+            None => Some(self.login_deadline(since)),
             Some(_) => self.deadline(since, self.limits.patience(self.has_leader)),
         }
     }

@@ -60,6 +60,17 @@ fn a_waiting_session_ends_three_seconds_after_its_node_is_cut_off() {
 }
 
 #[test]
+fn a_login_ends_after_three_seconds_on_a_node_that_is_cut_off_and_after_ten_on_others() {
+    for (is_cut_off, end) in [(true, 3_000), (false, 10_000)] {
+        let mut session = fresh();
+        did(|out| session.authenticate(alice(), None, Timestamp(9), at(0), out));
+        session.set_cut_off(is_cut_off, at(100));
+        let (ticks, told) = wait(&mut session, 60_000);
+        assert_eq!((ticks.last(), told.len()), (Some(&at(end)), 1), "{told:?}");
+    }
+}
+
+#[test]
 fn after_a_long_wait_no_message_skips_the_checks_of_its_own_mailbox() {
     let mut session = leaderless();
     wait(&mut session, 10_000);
