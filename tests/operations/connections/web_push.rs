@@ -309,6 +309,14 @@ async fn a_look_spares_the_pushes_that_it_covers_and_is_neither_receipt_nor_pres
         let url = format!("{url}/v1/{path}");
         web::call(method, &url, Some(&user.token), body.as_ref()).await.unwrap()
     };
+    let is_online = async || {
+        let mut socket = Socket::login(&url, &ann.token, "laptop").await;
+        let watched = socket.request("watch", json!({"users": [bob.name]})).await.unwrap();
+        socket.leave().await;
+        watched["presence"][0]["online"] != false
+    };
+    // A new leader gives recent visitors time to connect again.
+    eventually("bob should be offline", || async { (!is_online().await).then_some(()) }).await;
     let look = async |body| call(&bob, Method::POST, "push/looks", Some(body)).await;
     assert_eq!(look(json!({"device": "web", "n": 1})).await.body["field"], "epoch");
     assert_eq!(look(json!({"device": "web"})).await.status, 204);
@@ -323,8 +331,7 @@ async fn a_look_spares_the_pushes_that_it_covers_and_is_neither_receipt_nor_pres
 
     let chat = &call(&ann, Method::GET, "conversations", None).await.body["conversations"][0];
     assert_eq!((&chat["delivered"], &chat["read"]), (&json!(0), &json!(0)));
-    let watched = a.request("watch", json!({"users": [bob.name]})).await.unwrap();
-    assert_eq!(watched["presence"][0]["online"], false);
+    assert!(!is_online().await);
 }
 
 /// Opens a socket whose client reports its attention.

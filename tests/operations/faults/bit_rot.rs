@@ -39,6 +39,10 @@ async fn each_kind_of_damage_is_repaired_on_leader_and_follower() {
         (0, Damage::LastBatch, "node ready"),
         (1, Damage::LastBatch, "node ready"),
     ] {
+        if repair == REPLACED {
+            // While the leadership returns from the last repair, a replica repairs from its memory.
+            scene.cluster.settled().await;
+        }
         let node = &scene.nodes().await[at];
         let before = scene.logged(node, repair);
         scene.damage(node, damage, 1).await;
