@@ -4,8 +4,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 
+globalThis.window ??= globalThis;
 globalThis.HTMLElement ??= class {};
 globalThis.addEventListener ??= () => {};
+globalThis.document ??= Object.assign(new EventTarget(), { hidden: true });
 globalThis.navigator ??= { language: "en", languages: ["en"] };
 const { followCallButtons } = await import("../calls/notification-buttons.js");
 const { performAction } = await import("../notifications/worker-actions.js");
