@@ -22,6 +22,7 @@ import { UnreadMessages } from "./unread-messages.js";
 /** @import { Device } from "./device-rows.js" */
 /** @import { Push } from "./push-notification.js" */
 /** @import { Listed, Survey } from "./survey.js" */
+/** @import { Line } from "./tray-rules.js" */
 /** @typedef {{ isUnknown: boolean, isRequest: boolean }} Standing */
 
 /**
@@ -204,16 +205,22 @@ class Look {
     const isAudible = wantsSound && !stored.isSilenced && !isUnknown && this.#muteOf(conv) !== "all";
     const silent = !isAudible || this.#hasSounded;
     this.#hasSounded ||= isAudible;
-    const isShown = await showInTray(this.#registration, title, {
+    const options = {
       body: isRequest ? t("Message request") : bodyOf(lines) || countText(canReplace() ? unread : count || unread),
       icon,
       actions: listed && !isUnknown ? messageActions() : [],
       tag: conv,
       data: { user, conv, isPush: true, lines, seq: listed?.received, n: n || undefined, unread },
       silent,
-    });
+    };
+    const isShown = await showInTray(this.#registration, title, options, (earlier) => this.#remaining(conv, earlier));
     this.#hasShown ||= isShown;
     if (n > this.#announced.notifiedUpTo(conv)) this.#heard.set(conv, { n, epoch: this.#epoch, unread });
+  }
+
+  /** Returns the lines of an earlier notification that stay. @param {string} conv @param {Line[]} lines */
+  #remaining(conv, lines) {
+    return remainingLines(lines, this.#listed.get(conv)?.read_up_to ?? 0, this.#erased, canReplace());
   }
 
   /** Browsers end a subscription whose pushes show nothing. All such pushes share one notification. */
@@ -267,7 +274,7 @@ class Look {
       // A tab or another look can have announced a message that is newer than the list.
       if (!listed || data.shownAt > (this.#survey.list?.askedAt ?? 0)) return true;
       if (!listed.unread || !data.lines?.length) return listed.unread > 0;
-      return remainingLines(data.lines, listed.read_up_to, this.#erased, canReplace());
+      return this.#remaining(data.conv, data.lines);
     });
   }
 

@@ -45,17 +45,18 @@ export const callActions = () => [
  * Returns false if it is not shown, because its messages stand in notifications that cannot be replaced.
  *
  * @param {ServiceWorkerRegistration} registration @param {string} title @param {TrayOptions} options
+ * @param {(lines: Line[]) => Line[]} [remainingOf] Returns the lines of an earlier notification that may be shown again.
  */
-export const showInTray = (registration, title, options) =>
+export const showInTray = (registration, title, options, remainingOf = (lines) => lines) =>
   inTurn(async () => {
     const data = { ...options.data, shownAt: Date.now() };
     const earlier = await registration.getNotifications({ tag: options.tag });
     const twin = earlier.find((each) => isDuplicate(each.data, data));
     if (!canReplace() && isAboutMessages(data))
       return !twin && append(registration, title, { ...options, data }, earlier);
-    // The notification of a tab knows at least as much as that of a push. Browsers demand that each push shows one.
-    const kept = twin && data.isPush && !twin.data.isPush ? twin : undefined;
-    const shown = { ...(kept ? optionsOf(kept) : { ...options, data }), silent: options.silent || !!twin };
+    // Browsers demand that each push shows a notification. That of a tab is the better one, except for its outdated lines.
+    const kept = twin && data.isPush && !twin.data.isPush ? withoutOutdated(twin, remainingOf) : undefined;
+    const shown = { ...(kept?.options ?? { ...options, data }), silent: options.silent || !!twin };
     await replace(registration, kept?.title ?? title, shown, earlier);
     return true;
   });
@@ -75,12 +76,8 @@ export async function reviseTray(registration, remainsOf) {
       const lines = await remainsOf(each);
       if (lines === true) continue;
       if (!lines || !lines.length) close(registration, each);
-      else if (lines.length < each.data.lines.length) {
-        const data = { ...each.data, lines };
-        await replace(registration, each.title, { ...optionsOf(each), body: bodyOf(lines), data, silent: true }, [
-          each,
-        ]);
-      }
+      else if (lines.length < each.data.lines.length)
+        await replace(registration, each.title, { ...withLines(optionsOf(each), lines), silent: true }, [each]);
     }
   });
 }
@@ -115,6 +112,22 @@ export async function showBadge(unread) {
 /** @param {TrayData | null} data */
 const isAboutMessages = (data) => data?.unread !== undefined;
 
+/** @param {TrayOptions} options @param {Line[]} lines @returns {TrayOptions} */
+const withLines = (options, lines) => ({
+  ...options,
+  body: bodyOf(lines) || options.body,
+  data: { ...options.data, lines },
+});
+
+/** Returns a notification without its outdated lines, or undefined if it has no others. @param {Notification} notification @param {(lines: Line[]) => Line[]} remainingOf */
+function withoutOutdated(notification, remainingOf) {
+  const { title, data } = notification;
+  const options = optionsOf(notification);
+  if (!data.lines?.length) return { title, options };
+  const lines = remainingOf(data.lines);
+  return lines.length ? { title, options: withLines(options, lines) } : undefined;
+}
+
 /** Returns the id of the new notification. @param {ServiceWorkerRegistration} registration @param {string} title @param {TrayOptions} options */
 async function display(registration, title, options) {
   const id = Math.random();
@@ -147,11 +160,7 @@ async function append(registration, title, options, earlier) {
   const given = options.data?.lines ?? [];
   const lines = given.filter(({ mid }) => !standing.has(mid));
   if (given.length && !lines.length) return false;
-  await display(registration, title, {
-    ...options,
-    body: bodyOf(lines) || options.body,
-    data: { ...options.data, lines },
-  });
+  await display(registration, title, withLines(options, lines));
   return true;
 }
 

@@ -45,6 +45,14 @@ for (const platform of Object.keys(PLATFORMS))
     },
   );
 
+test("a stored push does not repeat the erased line of a tab's notification", { skip }, () =>
+  assertRight("mozilla", stepsFrom("disconnect", "hiddenTab", { action: "erase", pick: 2 })),
+);
+
+test("a stored push does not repeat the read lines of a tab's notification", { skip }, () =>
+  assertRight("google", stepsFrom("disconnect", "hiddenTab", { action: "readElsewhere", pick: 1 })),
+);
+
 const BUGS = {
   "chat not announced": {
     platform: "google",
