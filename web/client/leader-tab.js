@@ -442,13 +442,17 @@ export class Leader {
     const { head, epoch } = this.#welcome;
     // A new device without the conversation list gets the whole log.
     const older = this.#isListed || data.position ? undefined : head;
-    return [
+    const changes = [
       ...confirmedReports(this.#chat, this.#wire),
       ...(this.#chat.options.stream ? streamChanges(data, arrived, older) : []),
-      ...(n && !this.#isLost ? [{ table: "self", key: "position", row: positionOf(n, epoch, mark) }] : []),
-      ...(n && !this.#isLost ? changesAfterRepetition(data, n) : []),
-      ...(this.#isLost ? [] : this.#expiries.changesAt(n ?? data.position?.n)),
     ];
+    if (this.#isLost) return changes;
+    if (n)
+      changes.push(
+        { table: "self", key: "position", row: positionOf(n, epoch, mark) },
+        ...changesAfterRepetition(data, n),
+      );
+    return [...changes, ...this.#expiries.changesAt(n ?? data.position?.n)];
   }
 
   /** All missed events are stored. */

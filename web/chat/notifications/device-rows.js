@@ -115,3 +115,9 @@ function transact(user, mode, ask) {
     };
   });
 }
+
+/** Returns the settings of a chat as this device has stored them. @param {Device} device @param {string} conv */
+export function storedSettingsOf({ stored }, conv) {
+  const { archived, muted_until, muted_except, unread } = stored.talks.get(conv)?.state ?? {};
+  return { archived, mutedUntil: muted_until, mutedExcept: muted_except, markedUnread: unread };
+}

@@ -9,7 +9,7 @@ import { ALL_CHATS, ANNOUNCED, Announced } from "./announced.js";
 import { reachNodes } from "./answering-node.js";
 import { senderOf } from "./chat-sender.js";
 import { withDeadline } from "./deadline.js";
-import { namesOn, readRows, writeRows } from "./device-rows.js";
+import { namesOn, readRows, storedSettingsOf, writeRows } from "./device-rows.js";
 import { countText, isSoundless, linesOf } from "./notification-text.js";
 import { checkStrangers, survey } from "./survey.js";
 import { canReplace, listTray, messageActions, NOTE_TAG, reviseTray, showBadge, showInTray } from "./tray.js";
@@ -123,10 +123,10 @@ class Look {
   /** Returns the settings of a chat. Only without an answer does the stored mute count: another device can have changed it. @param {string} conv */
   #settingsOf(conv) {
     const { mutes } = this.#survey;
-    const { archived, muted_until, muted_except, unread } = this.#device.stored.talks.get(conv)?.state ?? {};
-    if (!mutes) return { archived, mutedUntil: muted_until, mutedExcept: muted_except, markedUnread: unread };
+    const stored = storedSettingsOf(this.#device, conv);
+    if (!mutes) return stored;
     const mutedExcept = mutes.except_mentions.includes(conv) ? "mentions" : undefined;
-    return { mutedUntil: Number(Object(mutes.until)[conv] ?? 0), mutedExcept, markedUnread: unread };
+    return { mutedUntil: Number(Object(mutes.until)[conv] ?? 0), mutedExcept, markedUnread: stored.markedUnread };
   }
 
   /** Returns the messages of a chat that its mute stops. @param {string} conv */
@@ -152,8 +152,8 @@ class Look {
     if (!nodes || !session || !listed) return undefined;
     const isPushed = conv === this.#push?.conv;
     const passed = this.#muteOf(conv) === "others" ? { n: isPushed ? this.#push?.n : undefined } : undefined;
-    if (conv[0] === "g") this.#blocked ??= nodes.call("GET /v1/blocked", {}, session.token);
-    const blocked = conv[0] === "g" ? ((await this.#blocked)?.users ?? []) : [];
+    const asked = conv[0] === "g" ? (this.#blocked ??= nodes.call("GET /v1/blocked", {}, session.token)) : undefined;
+    const blocked = (await asked)?.users ?? [];
     const upTo = this.#announced.upTo(conv);
     const pages = new UnreadMessages(this.#device, session, nodes, conv);
     const oldest = isPushed ? Math.min(upTo, position?.n ?? 0) : upTo;

@@ -7,7 +7,7 @@ import { t, useLanguage } from "../i18n/translation.js";
 import { reachNodes } from "./answering-node.js";
 import { senderOf } from "./chat-sender.js";
 import { withDeadline } from "./deadline.js";
-import { namesOn, NOTHING_STORED, readDevice, writeRows } from "./device-rows.js";
+import { namesOn, NOTHING_STORED, readDevice, storedSettingsOf, writeRows } from "./device-rows.js";
 import { look } from "./look.js";
 import { pushedRing } from "./pushed-rings.js";
 import { checkStrangers, mayBeRequest } from "./survey.js";
@@ -81,9 +81,8 @@ async function showRing(registration, device, { conv, since_ms: since = 0 }) {
   const { session } = stored;
   const nodes = session && mayBeRequest(device, conv) ? await inTime(reachNodes(session)) : undefined;
   const { isUnknown, isRequest } = (await checkStrangers(device, nodes, [conv]))(conv);
-  const { archived, muted_until: mutedUntil } = stored.talks.get(conv)?.state ?? {};
   // Nodes below level 3 know no mutes. The call of a muted person still rings.
-  const isMuted = conv[0] === "g" && isQuiet({ archived, mutedUntil });
+  const isMuted = conv[0] === "g" && isQuiet(storedSettingsOf(device, conv));
   const { title, icon } = await senderOf(device, namesOn(device), conv, { isUnknown });
   const silent = !!stored.isSilenced || isMuted || isUnknown;
   await showInTray(registration, title, {
