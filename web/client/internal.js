@@ -21,7 +21,7 @@ export { keepFile } from "./media/send.js";
 export { exceededLimit } from "./media/size-limit.js";
 export { renamed, visualTypeOf } from "./media/visual-type.js";
 export { startWorker } from "./media/workers.js";
-export { isDeletion, messageIn } from "./messages/notices.js";
+export { isDeletion, isErasure, messageIn } from "./messages/notices.js";
 export { hasDisappeared } from "./model/call-record.js";
 export { answeredIdOf, concerns } from "./model/concern.js";
 export { PREVIEW_PICTURE_MAX } from "./model/content-fields.js";

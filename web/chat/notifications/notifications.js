@@ -1,6 +1,6 @@
 // Sound and notification for a message that the user does not see, and the number of unread messages in the title.
 
-import { withLock } from "../../client/internal.js";
+import { isErasure, withLock } from "../../client/internal.js";
 import { languageSetting } from "../i18n/language.js";
 import { callOf } from "../messages/kinds/call.js";
 import { isAttended } from "../ui/attention.js";
@@ -17,6 +17,7 @@ import { closeInTray, NOTE_TAG, showBadge } from "./tray.js";
 import { serveWorker } from "./worker-requests.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
+/** @typedef {import("../../client/internal.js").Change} Change */
 /** @typedef {import("../../client/internal.js").Client} Client */
 
 /** Setting of this browser, `off` or missing. */
@@ -126,7 +127,8 @@ function keepTrayCurrent(chat) {
     before = new Map(conversations.map(({ conv, unread }) => [conv, unread]));
     if (hasFewer) void tidyTray(chat, true);
   });
-  chat.on("erased", () => void tidyTray(chat, false));
+  // The event `erased` comes before the erasure is stored, which the tray would then not find.
+  chat.on("changed", (/** @type {Change[]} */ changes) => changes.some(isErasure) && void tidyTray(chat, false));
   chat.on("deleted", () => void tidyTray(chat, false));
 }
 

@@ -51,5 +51,8 @@ export const messageIn = ({ table, row }) => (table === "messages" ? row : undef
 export const changedConversation = ({ table, row }) =>
   ["messages", "notes", "purges"].includes(table) ? row?.conv : undefined;
 
+/** Whether a change begins the purge of a message that its author or an admin has erased. @param {Change} change */
+export const isErasure = ({ table, row }) => table === "purges" && row?.cause === "erased";
+
 /** Whether a change begins the purge of messages that the user has deleted. @param {Change} change */
 export const isDeletion = ({ table, row }) => table === "purges" && !!row && !row.cause;

@@ -5,7 +5,7 @@
 
 import { isContent, isSameEra } from "../model/row.js";
 import { hasCarriedList } from "../model/summary.js";
-import { messageIn } from "./notices.js";
+import { isErasure, messageIn } from "./notices.js";
 
 /** @import { MessageReader } from "./reader.js" */
 /** @import { Input } from "./inputs.js" */
@@ -29,9 +29,7 @@ export const forOlderTabs = (changes) =>
 
 /** Such a tab keeps no erasure of a message that is not stored. A page of this tab may still bring it. @param {Change[]} changes @returns {Input[]} */
 export const erasuresIn = (changes) =>
-  changes.flatMap(({ table, row }) =>
-    table === "purges" && row?.cause === "erased" ? { type: "erasure", conv: row.conv, mid: row.mid } : [],
-  );
+  changes.filter(isErasure).map(({ row }) => ({ type: "erasure", conv: row.conv, mid: row.mid }));
 
 /**
  * Returns the changes to store with the event `n`. A tab of 0.6.0 or before takes a message up to `head` out of the unread ones

@@ -53,6 +53,10 @@ test("a stored push does not repeat the read lines of a tab's notification", { s
   assertRight("google", stepsFrom("disconnect", "hiddenTab", { action: "readElsewhere", pick: 1 })),
 );
 
+test("a visit removes a line that was erased while the chat was closed", { skip }, () =>
+  assertRight("apple", stepsFrom("hiddenTab", "erase", { action: "visit", conv: 1, pick: 1 })),
+);
+
 const BUGS = {
   "chat not announced": {
     platform: "google",
