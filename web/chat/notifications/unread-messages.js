@@ -16,8 +16,8 @@ import { LINES_MAX } from "./tray-rules.js";
  * @typedef {object} Filter
  * @property {number} readUpTo
  * @property {readonly string[]} blocked
- * @property {{ n?: number }} [passed] Set in a muted group. Only messages that concern the user count, and the entry `n`,
- *   which the nodes have let through.
+ * @property {{ n?: number }} [passed] Set in a muted group. Only messages that concern the user count. The entry `n` of
+ *   the push also does if it replies to an unknown message. Otherwise its push can be older than the mute.
  */
 
 /** Sizes of the pages in which the newest messages and their invitation are looked for. */
@@ -117,7 +117,8 @@ export class UnreadMessages {
     const older = unread.flatMap((row) => answeredIdOf(row) ?? []).filter((mid) => !known.has(mid));
     if (older.length)
       for (const row of (await inReadTime(readMessages(user, this.#conv, older))) ?? []) known.set(row.mid, row);
-    return unread.filter((row) => row.n === passed.n || concerns(row, user, known.get(row.reply_to)));
+    const mayConcern = (/** @type {Row} */ row) => row.n === passed.n && answeredIdOf(row) && !known.has(row.reply_to);
+    return unread.filter((row) => concerns(row, user, known.get(row.reply_to)) || mayConcern(row));
   }
 
   /** Leaves out the messages that the user has deleted, which the node still counts as unread. @param {Row[]} unread */
