@@ -13,7 +13,7 @@ import { copyPictures } from "./pictures.js";
 import { checkReachability, pushFaultOf, reachability, recordSubscription, REMEDIES } from "./reachability.js";
 import { showNotification, tidyTray } from "./tab-notification.js";
 import { isAnnounced, recordSeen } from "./tab-record.js";
-import { closeInTray, NOTE_TAG, showBadge } from "./tray.js";
+import { closeInTray, showBadge } from "./tray.js";
 import { serveWorker } from "./worker-requests.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -98,7 +98,7 @@ export function startNotifications(chat) {
     if (state === "live") {
       subscribed();
       // A call that still rings does so in the tab.
-      void closeNotifications(({ tag, data }) => tag === NOTE_TAG || data?.rangAt !== undefined);
+      void closeNotifications(({ data }) => data?.rangAt !== undefined);
     }
     if (state === "signed-out") {
       void closeNotifications(() => true);
@@ -127,6 +127,7 @@ function keepTrayCurrent(chat) {
     before = new Map(conversations.map(({ conv, unread }) => [conv, unread]));
     if (hasFewer) void tidyTray(chat, true);
   });
+  chat.link.subscribe(({ state }) => state === "live" && void tidyTray(chat, false));
   // The event `erased` comes before the erasure is stored, which the tray would then not find.
   chat.on("changed", (/** @type {Change[]} */ changes) => changes.some(isErasure) && void tidyTray(chat, false));
   chat.on("deleted", () => void tidyTray(chat, false));

@@ -86,6 +86,7 @@ export async function tidyTray(chat, isCurrent) {
     if (tag !== data?.conv || (data.user ?? chat.user) !== chat.user) return true;
     const { conv, seq, lines = [] } = data;
     const { readUpTo } = chat.messages.summary(conv);
+    const isBehind = chat.link.value.state === "catching-up";
     const isRead = isCurrent && chat.conversations.value.some((each) => each.conv === conv && !each.unread);
     if (isRead || seq <= readUpTo) return false;
     if (!lines.length) return true;
@@ -93,7 +94,9 @@ export async function tidyTray(chat, isCurrent) {
     const deleted = new Set();
     for (const { mid } of /** @type {Line[]} */ (lines))
       if (mid && (await chat.messages.isGone(conv, mid))) deleted.add(mid);
-    return remainingLines(lines, readUpTo, deleted, canReplace());
+    const remaining = remainingLines(lines, readUpTo, deleted, canReplace());
+    // Fewer lines need a new notification, and the rest of the log can outdate those, too.
+    return isBehind ? remaining.length > 0 : remaining;
   });
 }
 

@@ -45,17 +45,35 @@ for (const platform of Object.keys(PLATFORMS))
     },
   );
 
-test("a stored push does not repeat the erased line of a tab's notification", { skip }, () =>
-  assertRight("mozilla", stepsFrom("disconnect", "hiddenTab", { action: "erase", pick: 2 })),
-);
+/** Stories in which something changes between a message and its push, or the next visit. */
+const OUTDATED = {
+  "a stored push does not repeat the erased line of a tab's notification": [
+    "mozilla",
+    stepsFrom("disconnect", "hiddenTab", { action: "erase", pick: 2 }),
+  ],
+  "a stored push does not repeat the read lines of a tab's notification": [
+    "google",
+    stepsFrom("disconnect", "hiddenTab", { action: "readElsewhere", pick: 1 }),
+  ],
+  "a push from before a mute does not count as a mention": [
+    "mozilla",
+    stepsFrom("disconnect", { action: "text", conv: 3 }, "mute"),
+  ],
+  "a visit removes a line that was erased while the chat was closed": [
+    "apple",
+    stepsFrom("hiddenTab", "erase", { action: "visit", conv: 1, pick: 1 }),
+  ],
+  "a tab that catches up with an erasure shows no line that was read after it": [
+    "google",
+    stepsFrom({ action: "burst", pick: 3 }, { action: "frozenTab", conv: 1 }, "erase", {
+      action: "readElsewhere",
+      pick: 1,
+    }),
+  ],
+};
 
-test("a stored push does not repeat the read lines of a tab's notification", { skip }, () =>
-  assertRight("google", stepsFrom("disconnect", "hiddenTab", { action: "readElsewhere", pick: 1 })),
-);
-
-test("a visit removes a line that was erased while the chat was closed", { skip }, () =>
-  assertRight("apple", stepsFrom("hiddenTab", "erase", { action: "visit", conv: 1, pick: 1 })),
-);
+for (const [name, [platform, steps]] of Object.entries(OUTDATED))
+  test(name, { skip }, () => assertRight(platform, steps));
 
 const BUGS = {
   "chat not announced": {
