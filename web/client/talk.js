@@ -377,6 +377,18 @@ export class Talk {
     readCallLines(this.chat, this.conv);
     if (!upTo) this.see();
     if (seq > reported || pastUnread) void reportRead(this.chat, this.conv, Math.max(seq, reported));
+    if (upTo && Math.max(seq, reported) < received)
+      this.#readRemovedLast(upTo, received).catch((error) =>
+        console.warn("rookery: cannot mark a chat as read:", error),
+      );
+  }
+
+  /** Nobody can read up to a message whose row is gone, so its badge would stay. @param {Message} upTo @param {number} received */
+  async #readRemovedLast(upTo, received) {
+    const { data } = this.chat;
+    const { era } = data;
+    if ((await this.view.precedesRemovedLast(upTo)) && data === this.chat.data && era === data.era)
+      await reportRead(this.chat, this.conv, received);
   }
 
   /** @param {readonly Message[]} [messages] */

@@ -161,21 +161,42 @@ export class MessageList {
   }
 
   /** Returns the `seq` up to which the user has read, after reading up to a message. @param {Message} message */
-  seqReadAt({ mid, state, at }) {
-    const { user, data } = this.#host;
+  seqReadAt(message) {
     const { last, received } = this.#projector.summary;
+    const { isLoaded, isNewest, seq } = this.#placeOf(message);
+    // The timeline can be loading anew.
+    if (!isLoaded && message.mid && message.mid === last?.mid) return received;
+    // Silent messages after the last one have numbers, too, which would keep a badge.
+    return isNewest && (!last || this.timeline?.get(last.mid)) ? received : seq;
+  }
+
+  /**
+   * Whether a message ends the conversation because the row of the last one is gone. In a full store, a purge removes a row
+   * before its deletion is stored, and the tab can close in between.
+   *
+   * @param {Message} message
+   */
+  async precedesRemovedLast(message) {
+    const { data, messages } = this.#host;
+    const { last } = this.#projector.summary;
+    if (!last?.mid || !last.n || !isSameEra(last, data) || !this.#placeOf(message).isNewest) return false;
+    // The nodes' list can name a message that this device has yet to load.
+    const wasStored = messages.completeFrom(this.#conv) <= last.n && last.n <= (data.position?.n ?? 0);
+    return wasStored && !(await messages.find(this.#conv, last.mid));
+  }
+
+  /** Locates a message in the timeline. `seq` is the newest number up to it, and `isNewest` says that it leaves nothing unread there. @param {Message} message */
+  #placeOf({ mid, state, at }) {
+    const { user, data } = this.#host;
     const { timeline } = this;
     const rows = timeline?.entries.map(({ row }) => row) ?? [];
     // The line of a call can be no stored message.
     const isCallLine = !mid && state === "received";
     const end = (isCallLine ? rows.findLastIndex((row) => row.at <= at) : rows.findIndex((row) => row.mid === mid)) + 1;
-    // The timeline can be loading anew.
-    if (!end && mid && mid === last?.mid) return received;
     const isCounted = (/** @type {Row} */ row) => isSameEra(row, data) && hasReceivedSeq(row, user);
     const isLater = (/** @type {Row} */ row) => isCounted(row) && row.from !== user && !row.change;
-    // Silent messages after the last one have numbers, too, which would keep a badge.
-    const isLast = end && !timeline?.hasGaps && !rows.slice(end).some(isLater) && (!last || timeline?.get(last.mid));
-    return isLast ? received : (rows.slice(0, end).findLast(isCounted)?.seq ?? 0);
+    const isNewest = end > 0 && !timeline?.hasGaps && !rows.slice(end).some(isLater);
+    return { isLoaded: end > 0, isNewest, seq: rows.slice(0, end).findLast(isCounted)?.seq ?? 0 };
   }
 
   /** Shows all messages, and hides those whose time is over. */
