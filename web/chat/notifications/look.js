@@ -107,7 +107,9 @@ class Look {
     if (isNoteNeeded) await this.#showNote();
     await Promise.all([
       withDeadline(REPORT_WITHIN, (inTime) => inTime(Promise.all([this.#record(), this.#report()]))),
-      this.#removeOutdated(isNoteNeeded).then(() => this.#showBadge()),
+      this.#findErasedLines(convs)
+        .then(() => this.#removeOutdated(isNoteNeeded))
+        .then(() => this.#showBadge()),
     ]);
   }
 
@@ -258,6 +260,25 @@ class Look {
     // After a ring, the push of the missed call must still come, to end that ring.
     const upTo = this.#push && this.#examined?.epoch ? this.#examined : {};
     await nodes.call("POST /v1/push/looks", { device: session.device, ...upTo }, session.token);
+  }
+
+  /** A notification that loses its read lines is shown again, so the others must not be erased. @param {Conv[]} fetched Chats whose erasures are known. */
+  async #findErasedLines(fetched) {
+    const { nodes } = this.#survey;
+    const { session } = this.#device.stored;
+    if (!nodes || !session || !canReplace()) return;
+    const shrinking = (await listTray(this.#registration)).filter(({ data }) => {
+      if (!data?.lines || fetched.includes(data.conv)) return false;
+      const { length } = this.#remaining(data.conv, data.lines);
+      return length > 0 && length < data.lines.length;
+    });
+    const find = async (/** @type {Notification} */ { data }) => {
+      const erased = await this.#device.inTime(
+        new UnreadMessages(this.#device, session, nodes, data.conv).findErased(),
+      );
+      for (const mid of erased ?? []) this.#erased.add(mid);
+    };
+    await Promise.all(shrinking.map(find));
   }
 
   /** Removes the rings that are over, the messages that are read or erased, and earlier notes. @param {boolean} isNoteNeeded */

@@ -54,6 +54,12 @@ export class UnreadMessages {
     return this.#rows.flatMap((row) => (this.#project(row).erased ? (row.mid ?? []) : []));
   }
 
+  /** Returns the ids of the erased messages among the newest ones. */
+  async findErased() {
+    await this.#readPage(0);
+    return this.erased;
+  }
+
   /** Whether the pages have all messages after an entry. @param {number} n */
   reaches(n) {
     return this.#before !== undefined && this.#before <= n + 1;

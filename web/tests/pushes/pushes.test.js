@@ -59,6 +59,10 @@ const OUTDATED = {
     "mozilla",
     stepsFrom("disconnect", { action: "text", conv: 3 }, "mute"),
   ],
+  "a push that removes the read lines of another chat shows no erased one": [
+    "google",
+    stepsFrom("burst", { action: "readElsewhere", pick: 1 }, { action: "erase", pick: 1 }, "request"),
+  ],
   "a visit removes a line that was erased while the chat was closed": [
     "apple",
     stepsFrom("hiddenTab", "erase", { action: "visit", conv: 1, pick: 1 }),
