@@ -20,7 +20,7 @@ const SEEDS: u64 = 60;
 /// Seed in which a checkpoint replaces damaged values without a new log entry. Few seeds have that.
 const REWRITING_SEED: u64 = 231_765_347;
 /// Seeds with which a search has found a fault.
-const FAILED_SEEDS: [u64; 8] = [
+const FAILED_SEEDS: [u64; 9] = [
     // The clock of a killed node was ahead, and its dead sockets displaced the new ones.
     5_000_019,
     5_000_023,
@@ -36,6 +36,8 @@ const FAILED_SEEDS: [u64; 8] = [
     723_225_415,
     // The clients of an unfit node came to an isolated one, which kept their logins for 10 s.
     788_219_751,
+    // A new leader committed its own removal, which its predecessor had proposed, and panicked.
+    667_598_458,
 ];
 
 fn number(name: &str) -> Option<u64> {

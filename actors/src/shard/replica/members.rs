@@ -7,8 +7,9 @@
 //! 1. Remove the replica of an old incarnation, or a learner that the map does not want.
 //! 2. Add a wanted replica as a learner, which does not count towards majorities.
 //! 3. Give the learner a vote when it has caught up.
-//! 4. When all wanted voters have caught up, remove another voter. A leader never removes itself,
-//!    because the library would leave it stuck. It hands over its leadership first.
+//! 4. When all wanted voters have caught up, remove another voter. A leader does not propose its
+//!    own removal, but hands over its leadership first. If it commits such a proposal of an
+//!    earlier leader, it steps down.
 //!
 //! Only one change is in progress at a time. So every majority of voters has all confirmed entries.
 //! A shard that has lost too many replicas has no leader, rather than a smaller majority.
@@ -218,7 +219,12 @@ impl Replica {
             let conf_state = self
                 .raft
                 .apply_conf_change(&change.for_raft())
-                .expect("at least the leader remains a member");
+                .expect("at least the proposing leader remains a member");
+            // The library would leave it in office, and panic at its next write.
+            let raft = &mut self.raft.raft;
+            if raft.state == StateRole::Leader && change == Change::Remove(ReplicaId(raft.id)) {
+                raft.become_follower(raft.term, raft::INVALID_ID);
+            }
             self.raft.mut_store().set_conf_state(conf_state.clone());
             if let Change::Remove(_) = change {
                 self.raft.mut_store().set_removed_at(entry.index);

@@ -5,6 +5,7 @@ mod first_election;
 mod forced_transfer;
 mod hurried_election;
 mod lost_state;
+mod removed_leader;
 
 use raft::eraftpb::{ConfState, HardState, MessageType};
 use raft::{GetEntriesContext, Storage};
