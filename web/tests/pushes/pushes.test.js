@@ -8,7 +8,9 @@ import { PLATFORMS } from "./platforms.js";
 import { platformOf, play, reportOf, stepsFrom, stepsOf } from "./story.js";
 import { startNode } from "./world.js";
 
-const SEEDS = [1, 2, 3, 4, 5, 6];
+/** Seeds with which a search has found a fault. */
+const FAILED = [192244541, 668298179, 669098163, 669098198];
+const SEEDS = [1, 2, 3, 4, 5, 6, ...FAILED];
 
 const node = skip ? undefined : await startNode();
 after(() => node?.stop());
