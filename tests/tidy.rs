@@ -623,3 +623,18 @@ fn file_names_describe_their_content() {
     });
     check(unclear.collect(), "name these files for the thing that they hold, with a noun");
 }
+
+/// `rookery upgrade` installs with `dpkg`, which cannot fetch a new dependency of the package.
+#[test]
+fn units_run_only_programs_that_each_debian_with_systemd_has() {
+    let present = ["rookery", "rookery-bot", "systemctl", "sh", "install"];
+    let mut found = Vec::new();
+    for (name, text) in files_with(&["service"], "packaging") {
+        for line in text.lines().filter(|line| line.starts_with("Exec")) {
+            let path = line.split(['=', ' ']).nth(1).unwrap().trim_start_matches(['-', '+']);
+            let is_present = present.contains(&path.rsplit('/').next().unwrap());
+            found.extend((!is_present).then(|| format!("{name}: {line}")));
+        }
+    }
+    check(found, "use a program of an essential Debian package, and add it to this test");
+}
