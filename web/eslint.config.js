@@ -188,6 +188,11 @@ const errors = {
   },
 };
 
+const RAW_BLOB_URL = {
+  property: "createObjectURL",
+  message: "With the type that its sender chose, a file can run as a page of this origin. Use `blobUrl`.",
+};
+
 /** Features that some browsers lack, and that are used only after a test. */
 const OPTIONAL = ["ImageDecoder", "navigator.connection", "navigator.setAppBadge", "navigator.vibrate", "trustedTypes"];
 
@@ -208,6 +213,10 @@ export default [
     files: ["{client,e2ee,npm}/**"],
     ignores: ["**/tests/**"],
     rules: { "no-restricted-syntax": ["error", ...TRAPS, ...FOREIGN_TABLES, ...OUTBOX_WRITES] },
+  },
+  {
+    ignores: ["**/tests/**", "client/media/blob-url.js"],
+    rules: { "no-restricted-properties": ["error", RAW_BLOB_URL] },
   },
   { files: ["client/messages/**"], rules: { "no-restricted-syntax": ["error", ...TRAPS, ...OUTBOX_WRITES] } },
   { files: ["client/outbox/**"], rules: { "no-restricted-syntax": ["error", ...TRAPS, ...FOREIGN_TABLES] } },

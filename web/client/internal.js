@@ -9,6 +9,7 @@ export { judgeAnswer } from "./answers.js";
 export { race } from "./dial/race.js";
 export { Nodes, Refusal } from "./http.js";
 export { live } from "./live.js";
+export { blobUrl } from "./media/blob-url.js";
 export { AREA_MAX, SIDE_MAX, drawPicture, isCanvasTrue } from "./media/canvas.js";
 export { loadFiles, loadSend } from "./media/loaders.js";
 export { mediaEvent } from "./media/media-event.js";

@@ -1,5 +1,6 @@
 // Saved files: gives the files of messages to the user's disk, to the browser's viewer, or to other apps.
 
+import { blobUrl } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { el } from "../ui/element.js";
@@ -98,7 +99,7 @@ async function namedFileOf(chat, message, options) {
 
 /** @param {File} file */
 function download(file) {
-  const address = URL.createObjectURL(file);
+  const address = blobUrl(file);
   el("a", { href: address, download: file.name }).click();
   setTimeout(() => URL.revokeObjectURL(address), SAVE_MS);
 }

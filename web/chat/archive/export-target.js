@@ -1,5 +1,6 @@
 // Target of an export: a file that grows on the disk where the browser allows it, else a download at the end.
 
+import { blobUrl } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 
 /** @import { Sink } from "./zip-writer.js" */
@@ -62,7 +63,7 @@ class Download {
   }
 
   async end() {
-    const address = URL.createObjectURL(new Blob([...this.#parts, ...this.#pieces], { type: "application/zip" }));
+    const address = blobUrl(new Blob([...this.#parts, ...this.#pieces]));
     const link = document.createElement("a");
     link.href = address;
     link.download = this.#name;

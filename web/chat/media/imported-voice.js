@@ -1,6 +1,6 @@
 // Imported voice message: gets the length and the waveform that its export lacks.
 
-import { mediaEvent } from "../../client/internal.js";
+import { blobUrl, mediaEvent } from "../../client/internal.js";
 import { levelOf, shorten, WAVE_PARTS } from "./recording.js";
 import { bytesOf } from "./waveform.js";
 
@@ -39,7 +39,7 @@ async function decode(file) {
 
 /** Returns the length in milliseconds, or 0. @param {Blob} file */
 async function lengthOf(file) {
-  const audio = Object.assign(new Audio(), { preload: "metadata", src: URL.createObjectURL(file) });
+  const audio = Object.assign(new Audio(), { preload: "metadata", src: blobUrl(file) });
   await mediaEvent(audio, "loadedmetadata", LENGTH_WITHIN).catch(() => {
     // The length stays unknown.
   });

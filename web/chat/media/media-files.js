@@ -1,6 +1,6 @@
 // Files of messages in this page: addresses of loaded pictures, and texts about files.
 
-import { hasOriginal } from "../../client/internal.js";
+import { blobUrl, hasOriginal } from "../../client/internal.js";
 import { mediaOf } from "../messages/message-text.js";
 import { t } from "../i18n/translation.js";
 
@@ -48,7 +48,7 @@ export async function loadAddress(chat, message, options) {
   if (known) return known;
   const blob = await chat.openFile(message, options);
   // The viewer and the conversation can load the same picture at the same time.
-  const address = knownAddress(message) ?? URL.createObjectURL(blob);
+  const address = knownAddress(message) ?? blobUrl(blob);
   addresses.set(addressKey(message), address);
   for (const [key, old] of addresses) {
     if (addresses.size <= KEPT) break;

@@ -1,6 +1,6 @@
 // Photo preview: a small picture of a photo that is not shrunk yet. A decoded photo of 12 megapixels takes 48 MB.
 
-import { decodeScaled } from "../../client/internal.js";
+import { blobUrl, decodeScaled } from "../../client/internal.js";
 import { el } from "../ui/element.js";
 
 /** Start of a JPEG that has its header, in bytes. A picture element keeps all bytes that it is given in memory. */
@@ -17,7 +17,7 @@ export async function sizeOfPhoto(photo) {
 
 /** @param {Blob} photo */
 async function naturalSizeOf(photo) {
-  const src = URL.createObjectURL(photo);
+  const src = blobUrl(photo);
   const picture = el("img", { src });
   await new Promise((resolve) => (picture.onload = picture.onerror = resolve));
   const { naturalWidth: w, naturalHeight: h } = picture;

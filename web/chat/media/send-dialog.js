@@ -1,6 +1,6 @@
 // Dialog before files are sent: a large preview, captions, the quality of pictures, and the removal of single files.
 
-import { exceededLimit, visualTypeOf } from "../../client/internal.js";
+import { blobUrl, exceededLimit, visualTypeOf } from "../../client/internal.js";
 import { filesOf, chooseFiles } from "./file-input.js";
 import { filePage, fileTile } from "./file-tile.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
@@ -350,7 +350,7 @@ const refusalOf = ({ file, limit = 0 }) =>
 
 /** Returns the parts of an item that belong to its file. @param {File} file */
 function contentOf(file) {
-  const [address, released] = [URL.createObjectURL(file), new AbortController()];
+  const [address, released] = [blobUrl(file), new AbortController()];
   const tile = el("span", { class: "send-tile" });
   // The large preview is drawn first.
   queueMicrotask(async () => tile.append(await smallPreview(file, address, released.signal)));
@@ -399,6 +399,5 @@ async function smallPreview(file, address, signal) {
     onUnplayable(video, () => video.replaceWith(type));
     return video;
   }
-  if (file.type === "image/svg+xml") return el("img", { src: address, alt: "" });
   return (file.type.startsWith("image/") && (await previewOf(file, TILE_SIDE, signal))) || type;
 }

@@ -1,6 +1,7 @@
 // Bar that replaces the input while a voice message is recorded: time, waveform, pause, listening and cancelling.
 // The recording is stored as a draft while it runs, and stays one until the user sends or deletes it.
 
+import { blobUrl } from "../../client/internal.js";
 import { untilQueued } from "./queued-file.js";
 import { busyWith } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
@@ -254,7 +255,7 @@ export class VoiceRecorder extends HTMLElement {
     const recording = /** @type {Recording} */ (this.#recording);
     takeSound(this);
     URL.revokeObjectURL(this.#preview.src);
-    this.#preview.src = URL.createObjectURL(await recording.listen());
+    this.#preview.src = blobUrl(await recording.listen());
     await this.#preview.play();
     this.#showListening();
   }

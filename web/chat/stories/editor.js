@@ -1,6 +1,6 @@
 // Editor of a story: a text on a coloured background, or a photo or video with a caption, and who gets it.
 
-import { visualTypeOf } from "../../client/internal.js";
+import { blobUrl, visualTypeOf } from "../../client/internal.js";
 import { chooseFiles, filesOf } from "../media/file-input.js";
 import { compressedVideo } from "../media/compressed-video.js";
 import { allowsSending } from "../media/sending-questions.js";
@@ -132,7 +132,7 @@ export async function openEditor(chat) {
     const isVideo = type.startsWith("video/");
     forget();
     const prepared = import("../../client/rookery.js").then(({ prepareFile }) => prepareFile(file));
-    const address = URL.createObjectURL(file);
+    const address = blobUrl(file);
     const shown = (media = { prepared, address, end: new AbortController() });
     area.style.background = "";
     area.replaceChildren(

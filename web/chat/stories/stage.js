@@ -1,6 +1,6 @@
 // Content of one story, and the bar that shows how much of its time is over.
 
-import { mediaEvent } from "../../client/internal.js";
+import { blobUrl, mediaEvent } from "../../client/internal.js";
 import { el } from "../ui/element.js";
 import { thumbAddress } from "../messages/thumbnail.js";
 import { textNodes } from "../messages/message-nodes.js";
@@ -79,7 +79,7 @@ export class StoryStage {
     try {
       const form = formOf(file);
       if (form !== "photo" && form !== "video") throw new Error(t("This kind of story cannot be shown here."));
-      const address = URL.createObjectURL(await this.#chat.openFile(fileMessage(story), { signal, sizeMax: LOAD_MAX }));
+      const address = blobUrl(await this.#chat.openFile(fileMessage(story), { signal, sizeMax: LOAD_MAX }));
       signal.addEventListener("abort", () => URL.revokeObjectURL(address));
       if (signal.aborted) return false;
       if (form === "video") await this.#showVideo(address, bar, caption);

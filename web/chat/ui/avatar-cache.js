@@ -1,6 +1,6 @@
 // Avatar cache: loads each uploaded profile picture once, and keeps a small copy on this device for the lists.
 
-import { fileOf, isCanvasTrue } from "../../client/internal.js";
+import { blobUrl, fileOf, isCanvasTrue } from "../../client/internal.js";
 import { smallAvatars, KEEP_EVERY, storeSmallAvatars } from "./avatar.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -26,7 +26,7 @@ const loading = new Map();
  */
 export async function loadAvatar(chat, avatar, large) {
   const blob = await load(chat, avatar);
-  if (large || !(await isCanvasTrue())) return URL.createObjectURL(blob);
+  if (large || !(await isCanvasTrue())) return blobUrl(blob);
   const small = smallAvatars[avatar]?.small ?? (await shrink(blob));
   delete smallAvatars[avatar];
   smallAvatars[avatar] = { at: Date.now(), small };

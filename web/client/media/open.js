@@ -3,6 +3,7 @@
 import { Refusal } from "../http.js";
 import { fileOf } from "../model/file.js";
 import { statedSize } from "../model/stated-size.js";
+import { blobUrl, safeTypeOf } from "./blob-url.js";
 import { unpack } from "./compression.js";
 import { filesOf } from "./files.js";
 import { PIECE, importKey, storedRange, unseal } from "./format.js";
@@ -13,8 +14,6 @@ import { atNode } from "./nodes.js";
 
 /** Size of a stored piece. */
 const SEALED = storedRange(2 * PIECE, 0, 1).to;
-/** Types that a browser shows without running anything. Others could act as a page of the application. */
-const HARMLESS = /^(image\/(?!svg)|audio\/|video\/)[\w.+-]+/;
 
 /** Smallest video that is worth a player of its own, in bytes. */
 const STREAMED_MIN = 2 ** 20;
@@ -31,9 +30,6 @@ const SILENCE = 30_000;
 
 /** @type {Map<string, Load>} */
 const loads = new Map();
-
-/** Returns the type that a browser may know. @param {MediaFile} file */
-export const typeOf = ({ type }) => HARMLESS.exec(type)?.[0] ?? "application/octet-stream";
 
 /** Throws the reason for an invalid id, a wrong key, changed bytes or wrong compression. @param {unknown} [error] @returns {never} */
 function refuse(error) {
@@ -83,7 +79,7 @@ async function contentHere(chat, file) {
 export async function openFile(chat, file, { onProgress = () => {}, signal, sizeMax = Infinity } = {}) {
   const info = infoOf(file);
   const content = (await contentHere(chat, file)) ?? (await load(chat, file, { onProgress, signal, sizeMax }));
-  return new Blob([content], { type: typeOf(info) });
+  return new Blob([content], { type: safeTypeOf(info) });
 }
 
 /**
@@ -161,7 +157,7 @@ export async function fileUrl(chat, file) {
     const url = await (await import("./player.js")).playerUrl(chat, info, messageOf(file));
     if (url) return url;
   }
-  return URL.createObjectURL(await openFile(chat, file));
+  return blobUrl(await openFile(chat, file));
 }
 
 /**

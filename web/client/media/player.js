@@ -1,8 +1,9 @@
 // Player: serves videos to the service worker of the chat, which gives them to `<video>`. A video plays at once, and from
 // any place.
 
+import { safeTypeOf } from "./blob-url.js";
 import { filesOf } from "./files.js";
-import { contentOf, typeOf } from "./open.js";
+import { contentOf } from "./open.js";
 
 /** @import { MediaFile, Message } from "../rookery.js" */
 /** @import { Host } from "./host.js" */
@@ -76,7 +77,7 @@ function serve(video, range, port) {
     }
   };
   if (Number(from) >= to) stop.abort();
-  port.postMessage({ size, type: typeOf(video.file), from: Number(from), to });
+  port.postMessage({ size, type: safeTypeOf(video.file), from: Number(from), to });
 }
 
 class Video {

@@ -1,5 +1,6 @@
 // Prepare: pictures and videos before they are sent. Needs a browser.
 
+import { blobUrl } from "./blob-url.js";
 import { isCanvasTrue } from "./canvas.js";
 import { mediaEvent } from "./media-event.js";
 import { hasCutPart } from "./metadata/edit-lists.js";
@@ -92,7 +93,7 @@ function isAnimated(head) {
 
 /** Returns size, length and thumbnail of a video. @param {Blob} file */
 async function describeVideo(file) {
-  const url = URL.createObjectURL(file);
+  const url = blobUrl(file);
   const video = document.createElement("video");
   try {
     Object.assign(video, { muted: true, playsInline: true, preload: "auto", src: url });

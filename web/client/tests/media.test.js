@@ -104,6 +104,21 @@ test("a file arrives as it was, and the nodes cannot read it", async () => {
   await node.stop();
 });
 
+test("an opened file has a type that cannot run, whatever its sender claims", async (t) => {
+  const node = await startNode(disk());
+  t.after(() => node.stop());
+  const chat = chatOf(node.url);
+  const info = await storeFile(chat, video(10));
+  const typeFor = async (type) => (await openFile(chat, { ...info, type })).type;
+  for (const type of [
+    ...["image/svg+xml", "image/SVG+xml", "image/x+xml", "video/x+xml", "audio/x+xml", "image/png+xml"],
+    ...["text/html", "image/png,text/html", "application/pdf", "audio/mpegurl", "image/unknown", ""],
+  ])
+    assert.equal(await typeFor(type), "application/octet-stream", type);
+  assert.equal(await typeFor("Image/PNG"), "image/png");
+  assert.equal(await typeFor("audio/webm ;codecs=opus,text/html"), "audio/webm");
+});
+
 test("the same file is not uploaded again", async () => {
   const shared = disk();
   const node = await startNode(shared);
