@@ -48,6 +48,7 @@
 //! | module | job |
 //! |---|---|
 //! | `store` | [`Store`]: the rules in one file |
+//! | `json_sanitizer` | protection of that file against foreign JSON |
 //! | `rules` | [`Rules`]: all decisions |
 //! | `backup_head` | signed and encrypted head of the backup |
 //! | `spare` | recovery codes, and records of spare keys |
@@ -62,6 +63,7 @@ mod backup_head;
 mod body;
 mod chain;
 mod digits;
+mod json_sanitizer;
 mod keys;
 mod mls;
 mod rules;

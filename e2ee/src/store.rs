@@ -1,7 +1,8 @@
 //! Store: keeps the rules in one file.
 //!
 //! Owns      the file, and a lock against other programs that use the same keys.
-//! Promises  that a change is on disk before its result is returned.
+//! Promises  that a change is on disk before its result is returned, and that no foreign JSON in
+//!           the rules makes the file unreadable.
 //! Fails by  undoing the change. The file always has the state before or after a change.
 //!
 //! ```text
@@ -19,6 +20,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::json_sanitizer::sanitize;
 use crate::rules::{Change, Rules};
 
 /// Version of the file format. Version 1 has no further lines.
@@ -161,7 +163,7 @@ impl Store {
         if changes.is_empty() && !(erases && self.added > 0) {
             return Ok(());
         }
-        let mut line = serde_json::to_vec(&changes)?;
+        let mut line = sanitize(&serde_json::to_vec(&changes)?);
         line.push(b'\n');
         // A failed attempt can leave a part of the line. Then the next one writes the file anew.
         let added = std::mem::replace(&mut self.added, usize::MAX).saturating_add(line.len());
@@ -175,17 +177,18 @@ impl Store {
     }
 }
 
-/// Reads the rules from the content of a file.
+/// Reads the rules from the content of a file. Versions up to 0.7.0 did not sanitize it.
 fn parse(bytes: &[u8]) -> Result<Rules, String> {
     let mut lines = bytes.split_inclusive(|byte| *byte == b'\n');
     let first = lines.next().unwrap_or_default();
     let StoredState { version, mut rules } =
-        serde_json::from_slice(first).map_err(|e| e.to_string())?;
+        serde_json::from_slice(&sanitize(first)).map_err(|e| e.to_string())?;
     if !(1..=VERSION).contains(&version) {
         return Err(format!("format {version} is unknown"));
     }
     for line in lines.filter(|line| line.ends_with(b"\n")) {
-        let changes: Vec<Change> = serde_json::from_slice(line).map_err(|e| e.to_string())?;
+        let changes: Vec<Change> =
+            serde_json::from_slice(&sanitize(line)).map_err(|e| e.to_string())?;
         if !changes.into_iter().all(|change| change.apply(&mut rules)) {
             return Err("a change does not fit".to_owned());
         }
@@ -212,7 +215,7 @@ fn private_file(path: &Path) -> io::Result<File> {
 
 /// Writes the file anew. Returns the maximum length of the changes that are then added.
 fn rewrite(path: &Path, rules: &Rules) -> io::Result<usize> {
-    let mut bytes = serde_json::to_vec(&StateRef { version: VERSION, rules })?;
+    let mut bytes = sanitize(&serde_json::to_vec(&StateRef { version: VERSION, rules })?);
     bytes.push(b'\n');
     replace(path, &bytes)?;
     Ok(bytes.len().max(CHANGES_MIN))

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::audiences::AudienceRef;
@@ -240,7 +241,8 @@ pub(super) struct AnswerMessage {
 
 impl AnswerMessage {
     /// Reads an entry. A browser sends a stored message with its fields, and without an envelope.
-    fn read(entry: &Value) -> Option<Self> {
+    fn read(json: &str) -> Option<Self> {
+        let entry: &Value = &serde_json::from_str(json).ok()?;
         let mut message = Self::deserialize(entry).ok()?;
         if let Some(stored) = entry.get("n").and_then(|_| SavedMessage::deserialize(entry).ok()) {
             message.unknown.add_envelope_of(&stored);
@@ -251,9 +253,10 @@ impl AnswerMessage {
 
 /// Content of an answer. It has one of the fields.
 #[derive(Deserialize)]
-struct Answer {
-    #[serde(default)]
-    messages: Vec<Value>,
+struct Answer<'a> {
+    /// Unparsed entries, so that an unreadable one costs no other.
+    #[serde(default, borrow)]
+    messages: Vec<&'a RawValue>,
     file: Option<Value>,
 }
 
@@ -377,9 +380,7 @@ impl Rules {
     /// Takes the content of a file from [`Task::Load`]. `None` if it cannot be loaded.
     pub fn learn_file(&mut self, mid: &str, lines: Option<&str>, now: Duration) {
         let Some(AnswerFile { from, .. }) = self.earlier.files.remove(mid) else { return };
-        let lines = lines.unwrap_or_default().lines();
-        let messages =
-            lines.filter_map(|line| AnswerMessage::read(&serde_json::from_str(line).ok()?));
+        let messages = lines.unwrap_or_default().lines().filter_map(AnswerMessage::read);
         self.learn(&from, messages.collect(), now);
     }
 
@@ -460,7 +461,7 @@ impl Rules {
     /// Takes an answer of another device, or of the user's own one to somebody else.
     pub(super) fn take_answer(&mut self, incoming: &Incoming<'_>, body: &str, now: Duration) {
         let Ok(Answer { messages, file }) = serde_json::from_str(body) else { return };
-        let messages = messages.iter().filter_map(AnswerMessage::read);
+        let messages = messages.iter().filter_map(|entry| AnswerMessage::read(entry.get()));
         let (from, messages): (_, Vec<AnswerMessage>) = (incoming.from, messages.collect());
         if from == self.user && incoming.conv != format!("u:{from}") {
             let recipient = incoming.conv.strip_prefix("u:").unwrap_or_default();

@@ -20,7 +20,7 @@ const RESERVED: [&str; 22] = [
 /// devices with the content.
 const FORMER_KEYS: &str = "formerKeys";
 
-/// Deepest nesting of a field. The file of keys adds some levels, and its parser has a limit.
+/// Deepest nesting of a field, as in the JavaScript library.
 const DEPTH_MAX: usize = 16;
 
 fn depth_of(value: &Value) -> usize {

@@ -10,6 +10,7 @@ mod crashes;
 mod earlier_messages;
 mod ended_chains;
 mod erasures;
+mod foreign_json;
 mod groups;
 mod large_groups;
 mod members;
