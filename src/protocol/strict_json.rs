@@ -2,7 +2,8 @@
 //!
 //! Owns      nothing.
 //! Promises  strict parsers can read all text that passes `check`, and all text from `mended`: valid
-//!           Unicode, finite numbers in the range of a double, at most 16 levels, no repeated keys.
+//!           Unicode, finite numbers in the range of a double, at most 16 levels, no repeated or
+//!           reserved keys.
 //! Never     changes text that passes `check`.
 //! Fails by  returning the first error with its position.
 
@@ -16,6 +17,9 @@ use serde_json::value::RawValue;
 
 /// Maximum nesting depth of objects and lists. The outermost object counts.
 const LEVELS_MAX: u8 = 16;
+/// Start of the keys that `serde_json` reserves. Rust clients would refuse an object with such a
+/// key, or read the string behind it as JSON that no node has checked.
+const RESERVED: &str = "$serde_json::private::";
 
 /// Checks that strict parsers can read a JSON text. Returns a description of the first error.
 pub(crate) fn check(text: &str) -> Result<(), String> {
@@ -34,7 +38,7 @@ pub(crate) fn check(text: &str) -> Result<(), String> {
 /// parsers can read.
 ///
 /// Half a surrogate pair becomes U+FFFD. A number outside the range and the levels below the 16th
-/// become `null`. Of repeated keys, the last one counts.
+/// become `null`. Of repeated keys, the last one counts. Members with a reserved key are left out.
 pub(crate) fn mended(object: &str) -> Cow<'_, str> {
     if check(object).is_ok() {
         return Cow::Borrowed(object);
@@ -118,6 +122,9 @@ impl<'de> Visitor<'de> for Strict {
         let inside = self.inside()?;
         let mut keys = BTreeSet::new();
         while let Some(key) = map.next_key::<String>()? {
+            if key.starts_with(RESERVED) {
+                return Err(A::Error::custom("reserved key"));
+            }
             if !keys.insert(key) {
                 return Err(A::Error::custom("repeated key"));
             }
@@ -132,7 +139,8 @@ fn repair(value: &str, levels: u8, json: &mut Vec<u8>) -> serde_json::Result<()>
     let inside = levels.checked_sub(1);
     match (value.as_bytes().first(), inside) {
         (Some(b'{'), Some(inside)) => {
-            let Members(members) = serde_json::from_str(value)?;
+            let Members(mut members) = serde_json::from_str(value)?;
+            members.retain(|(Text(key), _)| !key.starts_with(RESERVED));
             json.push(b'{');
             for (index, (key, value)) in members.into_iter().enumerate() {
                 separate(index, json);
@@ -267,6 +275,8 @@ mod tests {
             (huge.as_str(), "out of range", r#"{"a":[null]}"#),
             (r#"{"a":1,"b":2,"\u0061":{"c":3}}"#, "repeated", r#"{"a":{"c":3},"b":2}"#),
             (r#"{"a":[{"b":1,"b":2}]}"#, "repeated", r#"{"a":[{"b":2}]}"#),
+            (r#"{"$serde_json::private::RawValue":"{\"as_admin\":true}"}"#, "reserved", "{}"),
+            (r#"{"a":{"b":1,"\u0024serde_json::private::X":1}}"#, "reserved", r#"{"a":{"b":1}}"#),
             (&nested(17), "16 levels", &nested(16).replace("[]", "[null]")),
             (&nested(1_000), "16 levels", &nested(16).replace("[]", "[null]")),
         ] {
