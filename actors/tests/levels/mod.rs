@@ -10,6 +10,7 @@
 
 mod absences;
 mod accounts;
+mod clubs;
 mod encodings;
 mod recording;
 mod variants;
@@ -41,12 +42,13 @@ type Log = (Vec<Vec<u8>>, Vec<u64>);
 type Disk = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Logs and samples of each released level, from level 1 on.
-const RELEASED: [(&[u8], &str); 5] = [
+const RELEASED: [(&[u8], &str); 6] = [
     (include_bytes!("level-1.log"), include_str!("level-1.txt")),
     (include_bytes!("level-2.log"), include_str!("level-2.txt")),
     (include_bytes!("level-3.log"), include_str!("level-3.txt")),
     (include_bytes!("level-4.log"), include_str!("level-4.txt")),
     (include_bytes!("level-5.log"), include_str!("level-5.txt")),
+    (include_bytes!("level-6.log"), include_str!("level-6.txt")),
 ];
 
 /// Returns each level with its logs and samples: those of the releases, and the newest one.

@@ -20,7 +20,7 @@ use actors::packet::{Envelope, EnvelopeKind, Packet};
 use actors::shard::replica::members;
 use actors::shard::state::{Batch, Command, State};
 
-use super::{DIGEST_EVERY, Log, SHARDS, absences, accounts, hex, new_state};
+use super::{DIGEST_EVERY, Log, SHARDS, absences, accounts, clubs, hex, new_state};
 
 pub(super) const BEGIN: Timestamp = Timestamp(1_767_225_600_000);
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
@@ -266,6 +266,10 @@ fn apply_absences(shards: &mut [Shard]) {
     }
 }
 
+fn scripted_changes(level: u8) -> impl Iterator<Item = (UserId, Change)> {
+    accounts::changes(level).into_iter().chain(clubs::changes(level))
+}
+
 /// Returns two shards with the groups, and with the accounts that get no random commands.
 fn prepared(chance: &mut SplitMix64, level: u8) -> Vec<Shard> {
     let wall = BEGIN;
@@ -300,7 +304,7 @@ fn prepared(chance: &mut SplitMix64, level: u8) -> Vec<Shard> {
         let commands = vec![Command::Mailbox(hidden.clone(), change)];
         shards[usize::from(shard_of(&hidden, SHARDS).0)].apply(wall, Duration::ZERO, commands);
     }
-    for (owner, change) in accounts::changes(level) {
+    for (owner, change) in scripted_changes(level) {
         let shard = &mut shards[usize::from(shard_of(&owner, SHARDS).0)];
         let command = Command::Mailbox(owner, change);
         let outcomes = shard.apply(wall, Duration::ZERO, vec![command.clone()]);
@@ -403,13 +407,12 @@ fn all_commands(level: u8, shards: &[Shard]) -> Batch {
     if level > 1 {
         changes.extend(access_calls().map(call));
         changes.push(Change::Subscribe { device: device.clone(), subscription: Some("{}".into()) });
-        changes.extend((level >= 6).then(|| Change::AddLookingBrowser(device.clone())));
         changes.push(Change::EndSubscription("{}".into()));
     }
     changes.extend(people.map(Change::People));
     changes.extend(key_changes(level));
     changes.extend(directory_changes(level));
-    changes.extend(accounts::changes(level).into_iter().map(|(_, change)| change));
+    changes.extend(scripted_changes(level).map(|(_, change)| change));
     changes.extend((level >= gaps::LEVEL).then_some(Change::Renew { epoch, is_reported: true }));
     let changes = changes.into_iter().map(|change| Command::Mailbox(bob.clone(), change));
     let mut commands: Vec<Command> = changes.collect();
