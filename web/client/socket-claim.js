@@ -6,7 +6,7 @@
 import { whileFrozen } from "./storage/freeze.js";
 
 /** Version of this library, as in `package.json`. Tabs up to 0.6.0 state none. */
-export const VERSION = "0.7.0";
+export const VERSION = "0.8.0";
 
 /** Lock that the tabs of the web chat share during calls and other work that must not be disturbed. */
 export const BUSY_LOCK = "rookery busy";
