@@ -173,7 +173,7 @@ const CLI_LAYERS: &[&str] = &["backups", "admin", "installation", "output", "sig
 
 /// Modules of crate `e2ee`, from top to bottom, and the modules that each may import.
 const E2EE: &[(&str, &[&str])] = &[
-    ("store", &["rules"]),
+    ("store", &["json_sanitizer", "rules"]),
     ("rules", &["backup_head", "body", "chain", "digits", "keys", "mls", "spare", "streams"]),
     ("backup_head", &["chain", "keys", "mls", "spare"]),
     ("spare", &["chain", "keys"]),
@@ -183,6 +183,7 @@ const E2EE: &[(&str, &[&str])] = &[
     ("body", &[]),
     ("streams", &[]),
     ("keys", &[]),
+    ("json_sanitizer", &[]),
 ];
 
 /// Modules of the bot, from top to bottom, and the modules that each may import beside the shared ones.
