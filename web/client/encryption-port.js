@@ -22,6 +22,7 @@ export { fitsInto, isEncryptedOnly, outerKindOf } from "./model/kinds.js";
 export { NICKNAMES, readNickname, replacesNickname } from "./model/nickname.js";
 export { EDITED, noticeBody, pointersIn } from "./model/repetition.js";
 export { CLOSE_POLL, VOTE, tallyOf } from "./model/poll.js";
+export { without } from "./model/ranges.js";
 export { withRight } from "./model/roles.js";
 export {
   LATE_FILE,
@@ -40,7 +41,7 @@ export {
 } from "./model/row.js";
 export { TIMER, readTimer } from "./model/timer.js";
 export { ProxyWatch } from "./answers.js";
-export { UNBROKEN_LOG, applyCoverage, coverageOf, holesOf, isNewGap, lastHoleOf } from "./sources/holes.js";
+export { UNBROKEN_LOG, applyCoverage, coverageOf, coveredBy, holesOf, isNewGap, lastHoleOf } from "./sources/holes.js";
 export { frozenError } from "./storage/freeze.js";
 export { indexedDbStore } from "./storage/indexed-db.js";
 export { memoryStore } from "./storage/memory-store.js";

@@ -133,15 +133,23 @@ export function coverageOf(messages, data, after = 0) {
   };
 }
 
+/**
+ * Returns the ranges of an era in which a coverage has all messages of a conversation.
+ *
+ * @param {Data} data @param {unknown} coverage @param {string} conv @param {number} [era]
+ */
+export function coveredBy(data, coverage, conv, era = data.era) {
+  const { epoch, range, lacking } = Object(coverage);
+  return without(readRanges([range]), [...readRanges(lacking?.[conv]), [sharedUpTo(data, era, epoch), Infinity]]);
+}
+
 /** Closes the gaps that a coverage includes. The caller has stored all its messages. @param {Messages} messages @param {Data} data @param {unknown} coverage */
 export async function applyCoverage(messages, data, coverage) {
-  const { epoch, range, lacking } = Object(coverage);
   /** @type {Input[]} */
   const inputs = messages.summaries.flatMap((summary) => {
     const { conv, unloaded = [], unknownChanges = [] } = summary;
-    const covered = without(readRanges([range]), readRanges(lacking?.[conv]));
     return [...new Set([data.era, ...erasWithGaps(summary)])].flatMap((era) => {
-      const ranges = without(covered, [[sharedUpTo(data, era, epoch), Infinity]]);
+      const ranges = coveredBy(data, coverage, conv, era);
       const own = [...gapsOf(summary, era), ...(era === data.era ? [...unloaded, ...unknownChanges] : [])];
       return `${without(own, ranges)}` === `${own}` ? [] : { type: "covered", conv, era, ranges };
     });

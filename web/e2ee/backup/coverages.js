@@ -1,6 +1,6 @@
 // Coverages: the parts of the user's log of which each device has saved all messages. They close the gaps of other devices.
 
-import { applyCoverage, coverageOf, messagesOf } from "../../client/encryption-port.js";
+import { applyCoverage, coverageOf, coveredBy, messagesOf, without } from "../../client/encryption-port.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Coverage } from "../../client/encryption-port.js" */
@@ -8,7 +8,7 @@ import { applyCoverage, coverageOf, messagesOf } from "../../client/encryption-p
 /** @import { Parts } from "./backup.js" */
 /** @import { Line } from "./lines.js" */
 
-/** Lines of other devices. They are kept, because their segments are read once, and a gap can be stored later. */
+/** Lines that this device has read. They are kept, because their segments are read once, and a gap can be stored later. */
 const TABLE = "coverages";
 /** Number of a conversation's unreadable messages that each get a gap at their own place. More of them share one. */
 const EXACT_MAX = 16;
@@ -33,6 +33,10 @@ export async function coverageLine({ chat, device, vault }, coverage) {
     const ranges = isExact ? numbers.map((n) => [n - 1, n]) : [[Math.min(...numbers) - 1, Math.max(...numbers)]];
     lacking[conv] = [...(lacking[conv] ?? []), ...ranges];
   }
+  // This line replaces the device's last one. An old copy of its profile can lack messages that the device has saved since.
+  const last = await vault.get(TABLE, device.device);
+  for (const [conv, ranges] of Object.entries(lacking))
+    lacking[conv] = without(ranges, coveredBy(chat.data, last, conv));
   return { coverage: device.device, ...coverage, lacking };
 }
 

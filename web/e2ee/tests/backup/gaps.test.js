@@ -1,7 +1,8 @@
-// Tests of gaps across a renewal, on a node that drops each message as soon as all devices have it.
+// Tests of the gaps that a backup closes, on a node that drops each message as soon as all devices have it.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { memoryStore } from "../../../client/rookery.js";
 import { skip, start, until } from "../../../client/tests/cluster.js";
 import { eventually } from "../../../tests/support/eventually.js";
 import { Device } from "./devices.js";
@@ -32,6 +33,13 @@ async function recoveredNotes(old) {
   return shown.map(({ body, change }) => change?.change ?? body);
 }
 
+/** Returns a store with the rows that a mocked `write` has got so far. */
+async function copyOf({ write }) {
+  const copy = memoryStore();
+  for (const call of write.mock.calls) await copy.write(structuredClone(call.arguments[0]));
+  return copy;
+}
+
 test("after a renewal, the complete backup of a lost device leaves no gap", { skip }, async () => {
   const ann = await (await new Device(cluster.urls[0], "ann").start()).protect();
   await note(ann, "saved");
@@ -39,4 +47,25 @@ test("after a renewal, the complete backup of a lost device leaves no gap", { sk
   await ann.stop();
   await cluster.command("renew", "--yes");
   assert.deepEqual(await recoveredNotes(ann), ["saved"]);
+});
+
+test("an old copy of a profile leaves no gap for the messages that it finds in the backup", { skip }, async (t) => {
+  const bob = new Device(cluster.urls[0], "bob");
+  for (const store of [bob.store, bob.vault]) t.mock.method(store, "write");
+  await note(await bob.start(), "before the copy");
+  await bob.stop();
+  const copy = { store: await copyOf(bob.store), vault: await copyOf(bob.vault) };
+  await (await bob.start()).protect();
+  await note(bob, "after the copy");
+  await bob.save();
+  await bob.stop();
+
+  await Object.assign(bob, copy).start();
+  await eventually(() => bob.chat.messages.summary(bob.conv).gaps);
+  await note(bob, "after the return");
+  // One run closes the gap, and replaces the coverage of this device.
+  await bob.encryption.openBackup({ code: bob.code });
+  await bob.reaches("saved");
+  await bob.stop();
+  assert.deepEqual(await recoveredNotes(bob), ["before the copy", "after the copy", "after the return"]);
 });
