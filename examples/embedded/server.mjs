@@ -20,7 +20,7 @@ const PASSWORDS = new Map([
   ["ann", "correct horse"],
   ["bob", "correct horse"],
 ]);
-/** Users by their session cookie. @type {Map<string, string>} */
+/** Logins by their session cookie. @type {Map<string, { user: string, authTime: number }>} */
 const logins = new Map();
 /** Names in the chat, by user. They never change, so a real application stores them. @type {Map<string, string>} */
 const chatNames = new Map();
@@ -34,12 +34,26 @@ function createKeys() {
   writeFileSync(PRIVATE_KEY, key, { mode: 0o600 });
 }
 
-/** Returns a JWT for the chat. @param {string} user */
-function tokenFor(user) {
-  const iat = Math.floor(Date.now() / 1_000);
+const nowInSeconds = () => Math.floor(Date.now() / 1_000);
+
+/**
+ * Returns a JWT for the chat. Without `auth_time`, each token would count as a fresh login, and could erase the account for good.
+ *
+ * @param {string} user
+ * @param {number} authTime Time at which the user has entered the password, in seconds. 0 for a token without a login.
+ */
+function tokenFor(user, authTime) {
+  const iat = nowInSeconds();
   const header = { alg: "EdDSA", typ: "JWT" };
   // The prefix leaves the names `ann` and `bob` to the other examples.
-  const claims = { iss: "example", aud: "chat", sub: `example|${user}`, iat, exp: iat + TOKEN_SECONDS };
+  const claims = {
+    iss: "example",
+    aud: "chat",
+    sub: `example|${user}`,
+    iat,
+    auth_time: authTime,
+    exp: iat + TOKEN_SECONDS,
+  };
   const signed = [header, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
   return `${signed}.${sign(null, Buffer.from(signed), readFileSync(PRIVATE_KEY)).toString("base64url")}`;
 }
@@ -51,7 +65,9 @@ function tokenFor(user) {
 async function loadChatNames() {
   for (const user of PASSWORDS.keys()) {
     if (chatNames.has(user)) continue;
-    const response = await fetch(`${CHAT_URL}/v1/profile`, { headers: { authorization: `Bearer ${tokenFor(user)}` } });
+    const response = await fetch(`${CHAT_URL}/v1/profile`, {
+      headers: { authorization: `Bearer ${tokenFor(user, 0)}` },
+    });
     if (!response.ok) throw new Error(`GET /v1/profile: ${await response.text()}`);
     chatNames.set(user, (await response.json()).user);
   }
@@ -64,14 +80,14 @@ const file = (name) => readFileSync(new URL(name, import.meta.url), "utf8");
 /** @param {IncomingMessage} request @param {ServerResponse} response */
 async function answer(request, response) {
   const cookie = /\bexample_login=([\w-]+)/.exec(request.headers.cookie ?? "")?.[1] ?? "";
-  const user = logins.get(cookie);
+  const login = logins.get(cookie);
   /** @param {number} status @param {string} type @param {string} body */
   const send = (status, type, body) =>
     response.writeHead(status, { "content-type": `${type}; charset=utf-8`, "cache-control": "no-store" }).end(body);
 
   switch (`${request.method} ${request.url}`) {
     case "GET /":
-      return send(200, "text/html", file(user ? "chat.html" : "login.html"));
+      return send(200, "text/html", file(login ? "chat.html" : "login.html"));
     case "GET /login":
       return send(200, "text/html", file("login.html"));
     case "GET /page.mjs":
@@ -82,7 +98,7 @@ async function answer(request, response) {
       if (PASSWORDS.get(name) !== form.get("password")) return send(401, "text/plain", "Wrong name or password.");
       const id = randomUUID();
       logins.delete(cookie);
-      logins.set(id, name);
+      logins.set(id, { user: name, authTime: nowInSeconds() });
       response.setHeader("set-cookie", `example_login=${id}; HttpOnly; SameSite=Strict`);
       return response.writeHead(303, { location: "/" }).end();
     }
@@ -90,10 +106,10 @@ async function answer(request, response) {
       logins.delete(cookie);
       return response.writeHead(204).end();
     case "GET /chat-token":
-      if (!user) return send(401, "text/plain", "Log in first.");
-      return send(200, "application/json", JSON.stringify({ token: tokenFor(user) }));
+      if (!login) return send(401, "text/plain", "Log in first.");
+      return send(200, "application/json", JSON.stringify({ token: tokenFor(login.user, login.authTime) }));
     case "GET /chat-names":
-      if (!user) return send(401, "text/plain", "Log in first.");
+      if (!login) return send(401, "text/plain", "Log in first.");
       return loadChatNames().then(
         (names) => send(200, "application/json", JSON.stringify(names)),
         (error) => send(502, "text/plain", `Cannot get the names from the chat server. ${error.message}`),

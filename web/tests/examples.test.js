@@ -4,12 +4,13 @@ import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { appendFile, readFile, writeFile } from "node:fs/promises";
+import { appendFile, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
+import { Nodes } from "../client/http.js";
 import { program } from "../client/tests/cluster.js";
 import { browserTest, enterPassword } from "./support/browser.js";
 import { becomes } from "./support/eventually.js";
@@ -117,17 +118,40 @@ async function switchAccountsAndTabs(context, url) {
   assert.ok(!databases.join().includes(` ${ann}`), databases.join());
 }
 
-browserTest("the embedded example keeps each user's chat apart, across logins and tabs", async (visit) => {
+/** Module for `--import`: the clock is an hour behind while the file `earlier` exists. */
+const CLOCK = `data:text/javascript,import { existsSync } from "node:fs"; const { now } = Date;
+  Date.now = () => now() - 3_600_000 * existsSync("earlier");`;
+
+async function deleteAnHourAfterLogin({ request }, url, nodes) {
+  const logIn = () => request.post(`${url}/login`, { form: { user: "ann", password: "correct horse" } });
+  const call = async (name, given = {}) =>
+    nodes.call(name, given, (await (await request.get(`${url}/chat-token`)).json()).token);
+  await logIn();
+  assert.ok((await call("GET /v1/passkeys")).fresh_ms > 0);
+
+  await writeFile(join(cwd, "earlier"), "");
+  await logIn();
+  await rm(join(cwd, "earlier"));
+  const { erased_at: erasedAt } = await call("DELETE /v1/account", { confirm: (await call("GET /v1/profile")).user });
+  assert.ok(erasedAt > Date.now() + 13 * 86_400_000, "the deletion has its days of grace");
+}
+
+browserTest("the embedded example keeps each user's chat apart, and renews no login with its tokens", async (visit) => {
   await visit.cluster.down();
   const { stdout: settings } = await run(process.execPath, [SERVER, "settings"], { cwd });
   await appendFile(join(visit.cluster.data, "cluster.toml"), settings);
   await visit.cluster.up();
   const env = { ...process.env, PORT: "0", CHAT_URL: visit.url };
-  const server = spawn(process.execPath, [SERVER], { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
+  const server = spawn(process.execPath, ["--import", CLOCK, SERVER], {
+    cwd,
+    env,
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   try {
     const url = `${await once(server.stdout, "data")}`.trim();
     visit.otherHosts.add(new URL(url).host);
     await switchAccountsAndTabs(await visit.profile(), url);
+    await deleteAnHourAfterLogin(await visit.profile(), url, new Nodes(visit.url));
   } finally {
     server.kill();
   }
