@@ -13,6 +13,7 @@ export const RELEASES = [
   { version: "0.4.0", commit: "3df33584", shards: 2, has: ["group", "backup", "bot"] },
   { version: "0.5.0", commit: "8d7a04cc", shards: 2, has: ["group", "backup", "bot"] },
   { version: "0.6.0", commit: "3831a8c8", shards: 2, has: ["group", "backup", "bot", "file id"] },
+  { version: "0.7.0", commit: "4c1db9fe", shards: 2, has: ["group", "backup", "bot", "file id"] },
 ].map((row) => ({ ...row, folder: fileURLToPath(new URL(`release-${row.commit}`, import.meta.url)) }));
 
 /** Returns the row of a release's program. @param {string | undefined} program */

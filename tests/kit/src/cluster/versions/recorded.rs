@@ -41,6 +41,7 @@ pub const RELEASES: &[Recorded] = &[
     Recorded { version: "0.4.0", commit: "3df33584", level: 4, nodes: 1, shards: 2 },
     Recorded { version: "0.5.0", commit: "8d7a04cc", level: 4, nodes: 1, shards: 2 },
     Recorded { version: "0.6.0", commit: "3831a8c8", level: 5, nodes: 1, shards: 2 },
+    Recorded { version: "0.7.0", commit: "4c1db9fe", level: 6, nodes: 1, shards: 2 },
 ];
 
 const PASSWORD: &str = "correct horse";
@@ -50,6 +51,8 @@ const WAITING: u64 = 200;
 const LIST: &str = "media aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 5\n";
 /// Body of finn's invitation to an MLS group: a Welcome and an encrypted message.
 const INVITATION: &str = "AAAA BBBB";
+/// End of ivan's mute, in the year 2100.
+const MUTE_END_MS: u64 = 4_102_444_800_000;
 
 pub async fn register(url: &str, users: &[&str]) {
     for user in users {
@@ -65,6 +68,11 @@ pub async fn login(url: &str, user: &str) -> String {
 
 async fn user(cluster: &Cluster, name: &str) -> User {
     User { name: name.to_owned(), token: login(&cluster.first_url(), name).await }
+}
+
+/// Logs a registered user in at the first node.
+pub async fn owner(cluster: &Cluster, name: &str) -> Owner {
+    Owner { url: cluster.first_url(), user: user(cluster, name).await }
 }
 
 /// Returns the file that alice has uploaded, from the second release on.
@@ -126,6 +134,9 @@ impl Recorded {
         if self.level >= 5 {
             fill_level_5(cluster).await;
         }
+        if self.level >= 6 {
+            fill_level_6(cluster).await;
+        }
     }
 
     /// Checks the content. Uses up key packages, so it works once for a cluster.
@@ -147,6 +158,9 @@ impl Recorded {
         }
         if self.level >= 5 {
             assert_level_5(cluster).await;
+        }
+        if self.level >= 6 {
+            assert_level_6(cluster).await;
         }
     }
 
@@ -193,7 +207,7 @@ async fn fill_level_3(cluster: &Cluster) -> Owner {
 }
 
 async fn assert_level_3(cluster: &Cluster) -> Owner {
-    let dora = Owner { url: cluster.first_url(), user: user(cluster, "dora").await };
+    let dora = owner(cluster, "dora").await;
     for (path, field, expected) in [
         ("/v1/spares", "/spares/0/record", json!(dora.record(SPARE))),
         ("/v1/devices/phone/keys", "/long", json!(true)),
@@ -203,7 +217,7 @@ async fn assert_level_3(cluster: &Cluster) -> Owner {
     ] {
         assert_eq!(dora.get(path).await.pointer(field), Some(&expected), "{path}: {field}");
     }
-    let members = garden(&dora).await["members"].take();
+    let members = only_group(&dora).await["members"].take();
     assert!(members.as_array().unwrap().iter().any(|it| it["user"] == "emil"), "{members}");
     let head = text(&dora.get("/v1/backup").await["head"]);
     let list = head.lines().find_map(|line| line.strip_prefix("list ")).unwrap();
@@ -214,10 +228,9 @@ async fn assert_level_3(cluster: &Cluster) -> Owner {
     dora
 }
 
-/// Returns dora's only group.
-async fn garden(dora: &Owner) -> Value {
-    let id = text(&dora.get("/v1/groups").await["groups"][0]["group"]);
-    dora.get(&format!("/v1/groups/{id}")).await
+async fn only_group(member: &Owner) -> Value {
+    let id = text(&member.get("/v1/groups").await["groups"][0]["group"]);
+    member.get(&format!("/v1/groups/{id}")).await
 }
 
 /// Returns the body of a request of dora's bot, with one further field.
@@ -227,7 +240,7 @@ fn of_bot(field: &str, value: &Value) -> Value {
 
 /// Gives dora's group a bot and an encrypted message, and takes emil's right to invite.
 async fn fill_level_4(release: &Release, cluster: &Cluster, dora: &Owner) {
-    let group = text(&garden(dora).await["group"]);
+    let group = text(&only_group(dora).await["group"]);
     let link = ok(dora.send("POST /v1/bots", json!({"user": "cron", "groups": [group]})).await);
     let join = of_bot("secret", &link["secret"]);
     ok(web::post(&format!("{}/v1/bot/join", dora.url), &join).await.unwrap());
@@ -243,7 +256,7 @@ async fn assert_level_4(cluster: &Cluster, dora: &Owner) {
     let bot = ok(web::post(&format!("{}/v1/bot/login", dora.url), &login).await.unwrap());
     assert_eq!((&bot["bot"]["owner"], &bot["bot"]["access"]), (&json!("dora"), &json!("write")));
     assert_eq!(dora.get("/v1/bots").await["bots"][0]["user"], "cron");
-    let group = garden(dora).await;
+    let group = only_group(dora).await;
     assert_eq!(group["encrypted"], true, "{group}");
     assert!(group["members"].as_array().unwrap().iter().any(|it| it["user"] == "cron"), "{group}");
     assert_eq!(dora.get("/v1/devices/phone/keys").await["format"], 2);
@@ -261,9 +274,8 @@ fn chains_of_finn() -> [String; 2] {
 
 /// Lets finn start over, invite gwen to an MLS group, and delete his account.
 async fn fill_level_5(cluster: &Cluster) {
-    let url = cluster.first_url();
-    register(&url, &["finn", "gwen"]).await;
-    let finn = Owner { url, user: user(cluster, "finn").await };
+    register(&cluster.first_url(), &["finn", "gwen"]).await;
+    let finn = owner(cluster, "finn").await;
     for entry in chains_of_finn() {
         ok(finn.send("POST /v1/devices", json!({"entry": entry})).await);
     }
@@ -274,10 +286,36 @@ async fn fill_level_5(cluster: &Cluster) {
 }
 
 async fn assert_level_5(cluster: &Cluster) {
-    let gwen = Owner { url: cluster.first_url(), user: user(cluster, "gwen").await };
+    let gwen = owner(cluster, "gwen").await;
     let [old, new] = chains_of_finn();
     let chains = gwen.get("/v1/users/finn/devices?ended=true").await;
     assert_eq!(chains, json!({"entries": [], "ended": [[old], [new]]}));
     let kept = gwen.get("/v1/conversations/u:finn/invitations").await;
     assert_eq!(kept["messages"][0]["body"], INVITATION, "{kept}");
+}
+
+/// Lets ivan register by the link of a group that hana controls, and mute it except for mentions.
+async fn fill_level_6(cluster: &Cluster) {
+    register(&cluster.first_url(), &["hana"]).await;
+    let hana = owner(cluster, "hana").await;
+    let group = ok(hana.send("POST /v1/groups", json!({"title": "Choir", "cid": "g1"})).await);
+    let group = text(&group["group"]);
+    ok(hana.send(&format!("PATCH /v1/groups/{group}"), json!({"control": "admins"})).await);
+    let link = ok(hana.send(&format!("POST /v1/groups/{group}/link"), json!({"days": 7})).await);
+    let ivan = json!({"user": "ivan", "password": PASSWORD, "invitation": link["secret"]});
+    ok(web::post(&format!("{}/v1/register", hana.url), &ivan).await.unwrap());
+    ok(owner(cluster, "ivan").await.send("PATCH /v1/push/mutes", mute_of(&group)).await);
+    assert_level_6(cluster).await;
+}
+
+fn mute_of(group: &str) -> Value {
+    let conv = format!("g:{group}");
+    json!({"until": {&conv: MUTE_END_MS}, "except_mentions": [conv]})
+}
+
+async fn assert_level_6(cluster: &Cluster) {
+    let ivan = owner(cluster, "ivan").await;
+    let group = only_group(&ivan).await;
+    assert_eq!((&group["control"], &group["count"]), (&json!("admins"), &json!(2)), "{group}");
+    assert_eq!(ivan.get("/v1/push/mutes").await, mute_of(&text(&group["group"])));
 }
