@@ -270,6 +270,7 @@ browserTest(
     await read(old, "Last backup:");
     await press(old, "Remove");
     await read(old, "You have no other one");
+    await read(old, "This turns your backup off");
     await old.close();
 
     await losePhone(page);

@@ -9,6 +9,7 @@ import { ask, closeSheet } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
 import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
 import { reasonOf, toast, toastError } from "../ui/toast.js";
+import { codePauseNote } from "./code-pause.js";
 import { confirmed } from "./confirmation.js";
 import { passkeyList } from "./passkey-list.js";
 import { confirmWithPasskey } from "./passkeys.js";
@@ -95,6 +96,7 @@ function passwordForm(chat, hasPassword, hasPasskey, done) {
     hasPassword && hasPasskey && el("p", { class: "note", text: t("Leave it empty to confirm with a passkey.") }),
     el("label", { class: "field" }, el("span", { text: t("New password") }), next),
     el("p", { class: "note", text: t("At least 8 characters.") }),
+    codePauseNote({ keepsThisLogin: true }),
     error,
     el("button", { class: "button primary wide", text: hasPassword ? t("Change password") : t("Set password") }),
   );
@@ -112,13 +114,16 @@ async function deleteAccount(sheet, user, hasIssuer) {
       " ",
       t("Unless you have just logged in, another login within 14 days brings the account back."),
     );
+  const backupLoss =
+    !!encryption.value?.spares.value.list.length &&
+    el("p", { text: t("Your backup and your recovery codes are deleted, too.") });
   const answer = await ask({
     title: t("Delete your account?"),
     text: t(
       "Your messages are deleted from the server and from your connected devices. A device that is offline or logged out may keep its copy. You leave all groups, and nobody can write to you any more. This cannot be undone. Enter “{user}” to continue.",
       { user },
     ),
-    content: el("div", {}, warning, el("div", { class: "field" }, name)),
+    content: el("div", {}, backupLoss, warning, el("div", { class: "field" }, name)),
     ready: () => name.value.trim() === user,
     choices: [{ value: "delete", label: t("Delete forever"), danger: true }],
   });

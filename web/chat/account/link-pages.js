@@ -9,6 +9,7 @@ import { addressOf, finishLink, recordProgress } from "../ui/pending-link.js";
 import { isInstalled, isIos } from "../ui/platform.js";
 import { ask } from "../ui/sheet.js";
 import { offersPasskeys } from "../ui/sign-in-options.js";
+import { CODE_PAUSE } from "./code-pause.js";
 import { createPasskey, register, signInWithPasskey } from "./passkeys.js";
 import { errorOf } from "./sign-in-errors.js";
 import { faultOf, hiddenUserField, nameField, passwordField, textButton } from "./sign-in-fields.js";
@@ -209,6 +210,7 @@ function showReset(page, link, user, withPasskey) {
       }),
     ),
     page.form,
+    el("p", { class: "note", text: CODE_PAUSE }),
     el("p", {
       class: "note",
       text: t(

@@ -8,6 +8,7 @@ import { t } from "../i18n/translation.js";
 import { forgetInvites } from "../people/invite-links.js";
 import { ask, closeSheet } from "../ui/sheet.js";
 import { toast } from "../ui/toast.js";
+import { codePauseNote } from "./code-pause.js";
 import { attempt } from "./settings-controls.js";
 
 /** @import { Encryption } from "../../e2ee/seal.js" */
@@ -92,7 +93,8 @@ export async function logOutOthers(sheet) {
   const text = t(
     "All other devices must log in again. They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.",
   );
-  if (!(await ask({ title: t("Log out all other devices?"), text, choices }))) return;
+  const content = codePauseNote({ keepsThisLogin: true });
+  if (!(await ask({ title: t("Log out all other devices?"), text, content, choices }))) return;
   if (await attempt(() => sheet.chat.logoutOthers())) toast(t("All other devices are logged out."));
   await encryption.value?.checkSpares();
 }
@@ -103,7 +105,8 @@ export async function logOutEverywhere(sheet) {
   const text = t(
     "All devices, also this one, must log in again. They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.",
   );
-  if (!(await ask({ title: t("Log out on all devices?"), text, choices }))) return;
+  const content = codePauseNote({ keepsThisLogin: false });
+  if (!(await ask({ title: t("Log out on all devices?"), text, content, choices }))) return;
   if (!(await attempt(() => sheet.chat.logoutEverywhere({ keepData: true })))) return;
   closeSheet(sheet);
 }

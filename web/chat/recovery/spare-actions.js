@@ -7,6 +7,7 @@ import { workingSpares } from "../encryption/passkey-rules.js";
 import { isUnsaved } from "../encryption/recovery-state.js";
 import { stalePasskeys } from "../encryption/stale-passkeys.js";
 import { t } from "../i18n/translation.js";
+import { el } from "../ui/element.js";
 import { ask } from "../ui/sheet.js";
 import { hasPasskeyHere, signInOptions } from "../ui/sign-in-options.js";
 
@@ -53,7 +54,9 @@ export async function removeSpare(chat, running, name) {
         "You have no other one, and you cannot add this one again. If you then lose your devices, you lose your chats.",
       );
   const choices = [{ value: "remove", label: t("Remove"), danger: true }];
-  if (await ask({ title: t("Remove this recovery method?"), text, choices }))
+  const isLast = running.spares.value.list.every((spare) => spare.name === name || !spare.kind);
+  const content = isLast ? el("p", { class: "warning", text: t("This turns your backup off.") }) : undefined;
+  if (await ask({ title: t("Remove this recovery method?"), text, content, choices }))
     await confirmed(chat, () => running.remove(name));
 }
 

@@ -33,7 +33,11 @@ export async function theftSteps(sheet, openBackup) {
   );
   const startOver = withEncryption(async (running) => {
     const choices = [{ value: "anew", label: t("Start over"), danger: true }];
-    if (!(await ask({ title: t("Start over"), text: warning, choices }))) return undefined;
+    const loss = t(
+      "This also ends your backup and all your recovery codes, even new ones. For 30 days, step 3 can still restore your chats.",
+    );
+    const content = el("p", { class: "warning", text: loss });
+    if (!(await ask({ title: t("Start over"), text: warning, content, choices }))) return undefined;
     if (!(await confirmed(chat, () => running.beginAnew()))) return undefined;
     dismissNotice(chat.me.value?.user ?? "");
     return t("This device is approved.");
@@ -44,7 +48,10 @@ export async function theftSteps(sheet, openBackup) {
       t(
         "This ends your password, your passkeys, your links and all logins. Your backup stays. Log in again afterwards.",
       ),
-      field ? [hiddenUserField(chat.me.value?.user ?? ""), field] : [],
+      [
+        el("p", { text: t("Your recovery code will no longer log you in, but it still opens the backup.") }),
+        ...(field ? [hiddenUserField(chat.me.value?.user ?? ""), field] : []),
+      ],
       [t("Lock the thief out"), lockOut],
     ),
     step(`2. ${t("Start over")}`, warning, [], [t("Start over"), startOver]),

@@ -6,8 +6,8 @@ import { createKeys, nextEntry, sign } from "../../e2ee/device-chain.js";
 import { codeLogin } from "../../e2ee/recovery/code-login.js";
 import { Nodes } from "../../client/http.js";
 import { photo } from "../support/attachments.js";
-import { browserTest, isStored, messages, ready } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
+import { assertAbsent, browserTest, isStored, messages, ready } from "../support/browser.js";
+import { becomes, eventually } from "../support/eventually.js";
 import { pagesWithLanguage } from "../support/invented-language.js";
 import { addAuthenticator, onLocalhost } from "../support/invitations.js";
 import { openPhone, press, recoveryCode, see } from "./phones.js";
@@ -113,6 +113,7 @@ async function finishGuide(page, code, since) {
   await page.locator("account-line button").click();
   await see(page, "Your contacts get a warning");
   await press(page, "Start over");
+  await see(page, "This also ends your backup and all your recovery codes");
   await page.locator("dialog.ask").getByRole("button", { name: "Start over" }).click();
   await page.locator("settings-sheet form").getByText("This device is approved").waitFor();
   await press(page, "Restore with a code");
@@ -127,6 +128,30 @@ async function finishGuide(page, code, since) {
   await page.getByText("Your backup is open").waitFor();
   await press(page, "Backup");
   await createCodeCard(page);
+}
+
+/** Waits until a device has received the notice of the lock-out, and has put it aside by itself. */
+async function asksForNoStep(page, user) {
+  const noticeOf = (name) => JSON.parse(localStorage.getItem(`account-notice ${name}`));
+  await becomes(
+    () => page.evaluate(noticeOf, user),
+    (notice) => notice?.at > 0 && !notice.step,
+  );
+  await assertAbsent(page.locator("account-line.shown"));
+}
+
+/** Opens the other steps that end the code, or its login. The device waits for approval, so it cannot renew that login. */
+async function warnsAboutCode(page) {
+  for (const name of ["Later", "Settings", "Devices"]) await press(page, name);
+  for (const name of ["Log out all other devices", "Log out on all devices"]) {
+    await press(page, name);
+    await page.locator("dialog.ask").getByText("a recovery code cannot log you in").waitFor();
+    await press(page, "Cancel");
+  }
+  for (const name of ["Back", "Account"]) await press(page, name);
+  await page.locator("settings-sheet form").getByText("a recovery code cannot log you in").waitFor();
+  await press(page, "Delete account");
+  await page.getByText("Your backup and your recovery codes are deleted").waitFor();
 }
 
 browserTest(
@@ -159,7 +184,7 @@ browserTest(
     await page.getByRole("link", { name: "Hello choir" }).waitFor();
     await age(page);
     await openGuide(page);
-    await see(page, "Your backup stays");
+    await see(page, "Your recovery code will no longer log you in");
     await lockOut(page);
     await confirm(page, "a wrong one");
     await page.getByText("The current password is wrong").waitFor();
@@ -209,6 +234,10 @@ browserTest(
     await signIn(page, "cleo", "a new password");
     await finishGuide(page, code, since);
     await hasHistory(page, "cleo");
+    const replacement = await newPhone(visit);
+    await signIn(replacement, "cleo", "a new password");
+    await asksForNoStep(replacement, "cleo");
+    await warnsAboutCode(replacement);
 
     await stolen.getByLabel("User name").waitFor();
     for (const token of tokens)
