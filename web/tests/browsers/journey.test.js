@@ -12,6 +12,10 @@ import { Person } from "./people.js";
 const PHOTO = fileURLToPath(new URL("../../chat/icon-192.png", import.meta.url));
 /** Reports of the engines about a node that is stopped or starts. */
 const UNREACHABLE = /ERR_|Connection (refused|reset|terminated)|WebSocket connection|status of 503/;
+/** An SVG picture that is also valid as XML and as HTML. Its script reports the name of its frame. */
+const SCRIPTED = `<svg xmlns="http://www.w3.org/2000/svg" width="64" height="64"><script>parent.ran.push(window.name)</script></svg>`;
+/** The last type is a safe one, which a browser must not replace by a guess. */
+const FOREIGN_TYPES = ["image/x+xml", "video/x+xml", "audio/x+xml", "text/html", "image/png"];
 const ENGINES = Object.keys(MISSING);
 
 const seesPhotos = (person, count) =>
@@ -97,6 +101,49 @@ async function recover(person, partner) {
   await person.sees("A panda for the new device");
 }
 
+/** Returns the addresses that the person's page gives to the partner's scripted file: as a profile picture, and by the library. */
+async function addressesOfScript(person, partner) {
+  await person.tab.evaluate(() => {
+    const { createObjectURL } = URL;
+    globalThis.made = [];
+    URL.createObjectURL = (blob) => {
+      const address = createObjectURL(blob);
+      void blob.text().then((text) => text.startsWith("<svg") && globalThis.made.push(address));
+      return address;
+    };
+  });
+  const file = await partner.withChat(async (chat, text) => {
+    const { body } = await chat.talk(`u:${chat.user}`).sendFile(new Blob([text]));
+    await chat.profile({ avatar: `media:${JSON.stringify({ ...JSON.parse(body), type: "image/SVG+xml" })}` });
+    return JSON.parse(body);
+  }, SCRIPTED);
+  await person.click("talk-view .identity");
+  const picture = await person.until(() => globalThis.made[0]);
+  const urlsOf = (chat, info, types) => Promise.all(types.map((type) => chat.fileUrl({ ...info, type })));
+  return [picture, ...(await person.withChat(urlsOf, file, FOREIGN_TYPES))];
+}
+
+/**
+ * Runs in a page. Opens each address as a document, and returns the types and the frames whose script has run. A saved file
+ * causes no event, so a control that does run comes last.
+ */
+async function openInFrames(addresses, scripted) {
+  globalThis.ran = [];
+  const open = (src, name) =>
+    new Promise((onload) =>
+      document.body.append(Object.assign(document.createElement("iframe"), { src, name, onload })),
+    );
+  const types = [];
+  for (const address of addresses) {
+    const { type } = await (await fetch(address)).blob();
+    types.push(type);
+    const loaded = open(address, type);
+    if (type === "image/png") await loaded;
+  }
+  await open(URL.createObjectURL(new Blob([scripted], { type: "image/svg+xml" })), "control");
+  return { types, ran: globalThis.ran };
+}
+
 describe("one journey in each engine", { skip: skip || Object.values(MISSING).find(Boolean) }, () => {
   let [cluster, people] = [undefined, []];
   const partnerOf = (person) => people[(people.indexOf(person) + 1) % people.length];
@@ -144,4 +191,17 @@ describe("one journey in each engine", { skip: skip || Object.values(MISSING).fi
       [],
     );
   });
+
+  for (const engine of ENGINES) {
+    test(`${engine} runs no script of a received file, whatever type the sender claims`, async () => {
+      const person = people[ENGINES.indexOf(engine)];
+      await person.talkTo(partnerOf(person));
+      const addresses = await addressesOfScript(person, partnerOf(person));
+      const tab = await person.browser.newTab();
+      // The chat's Content-Security-Policy does not apply in a tab that the user opens. This page of its origin has none.
+      await tab.goto(`${person.url}/readyz`);
+      const found = await tab.evaluate(openInFrames, addresses, SCRIPTED);
+      assert.deepEqual(found, { types: [...Array(5).fill("application/octet-stream"), "image/png"], ran: ["control"] });
+    });
+  }
 });
