@@ -174,7 +174,20 @@ const CLI_LAYERS: &[&str] = &["backups", "admin", "installation", "output", "sig
 /// Modules of crate `e2ee`, from top to bottom, and the modules that each may import.
 const E2EE: &[(&str, &[&str])] = &[
     ("store", &["json_sanitizer", "rules"]),
-    ("rules", &["backup_head", "body", "chain", "digits", "keys", "mls", "spare", "streams"]),
+    (
+        "rules",
+        &[
+            "backup_head",
+            "body",
+            "chain",
+            "digits",
+            "json_sanitizer",
+            "keys",
+            "mls",
+            "spare",
+            "streams",
+        ],
+    ),
     ("backup_head", &["chain", "keys", "mls", "spare"]),
     ("spare", &["chain", "keys"]),
     ("chain", &["keys"]),

@@ -12,7 +12,7 @@ const DEPTH_MAX: usize = 64;
 
 /// Replaces the `$` of reserved keys by `_`, and too deeply nested values by `null`.
 ///
-/// `json` must be compact output of `serde_json`, in which each key has only one spelling.
+/// Finds keys only as `serde_json` and browsers write them: without needless escapes or spaces.
 pub(crate) fn sanitize(json: &[u8]) -> Vec<u8> {
     let mut output = Vec::with_capacity(json.len());
     let (mut rest, mut depth) = (json, 0_usize);

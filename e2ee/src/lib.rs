@@ -48,7 +48,7 @@
 //! | module | job |
 //! |---|---|
 //! | `store` | [`Store`]: the rules in one file |
-//! | `json_sanitizer` | protection of that file against foreign JSON |
+//! | `json_sanitizer` | repair of foreign JSON that the parser would refuse |
 //! | `rules` | [`Rules`]: all decisions |
 //! | `backup_head` | signed and encrypted head of the backup |
 //! | `spare` | recovery codes, and records of spare keys |

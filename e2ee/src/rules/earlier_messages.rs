@@ -20,6 +20,7 @@ use super::{
     Approval, Incoming, KEPT, Kept, Opened, Rules, SavedMessage, UnknownFields, Unreadable,
 };
 use crate::chain::{Change, Entry};
+use crate::json_sanitizer::sanitize;
 use crate::streams::stream;
 
 /// Kind of a request for messages.
@@ -460,7 +461,9 @@ impl Rules {
 
     /// Takes an answer of another device, or of the user's own one to somebody else.
     pub(super) fn take_answer(&mut self, incoming: &Incoming<'_>, body: &str, now: Duration) {
-        let Ok(Answer { messages, file }) = serde_json::from_str(body) else { return };
+        // Even an unparsed entry is refused if it has a reserved key.
+        let body = sanitize(body.as_bytes());
+        let Ok(Answer { messages, file }) = serde_json::from_slice(&body) else { return };
         let messages = messages.iter().filter_map(|entry| AnswerMessage::read(entry.get()));
         let (from, messages): (_, Vec<AnswerMessage>) = (incoming.from, messages.collect());
         if from == self.user && incoming.conv != format!("u:{from}") {
