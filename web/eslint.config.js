@@ -83,7 +83,7 @@ const LAYERS = [
   ["model/"],
   ["live.js"],
   ["http.js"],
-  ["answers.js"],
+  ["answers.js", "timer-delay.js"],
 ];
 
 /** Plugin with one rule: no import of the library runs upward, and no folder names a type above it. @type {import("eslint").ESLint.Plugin} */
@@ -193,6 +193,32 @@ const RAW_BLOB_URL = {
   message: "With the type that its sender chose, a file can run as a page of this origin. Use `blobUrl`.",
 };
 
+/** Whether a delay is fixed, or has passed `timerDelay`. @param {any} node @returns {boolean} */
+function isSafeDelay(node) {
+  if (node.type === "ConditionalExpression") return isSafeDelay(node.consequent) && isSafeDelay(node.alternate);
+  return node.type === "Literal" || /^[A-Z_]+$/.test(node.name ?? "") || node.callee?.name === "timerDelay";
+}
+
+const TIMER = "/^set(Timeout|Interval)$/";
+const DELAYS = [
+  `CallExpression:matches([callee.name=${TIMER}], [callee.property.name=${TIMER}]) > .arguments:nth-child(2)`,
+  "CallExpression[callee.object.name='AbortSignal'][callee.property.name='timeout'] > .arguments",
+];
+
+/** Plugin with one rule: no computed delay leaves the range of a timer. @type {import("eslint").ESLint.Plugin} */
+const timers = {
+  rules: {
+    bounded: {
+      create: (/** @type {import("eslint").Rule.RuleContext} */ context) => ({
+        /** @param {any} node */
+        [DELAYS.join()](node) {
+          if (!isSafeDelay(node)) context.report({ node, message: "Pass this delay through `timerDelay`." });
+        },
+      }),
+    },
+  },
+};
+
 /** Features that some browsers lack, and that are used only after a test. */
 const OPTIONAL = ["ImageDecoder", "navigator.connection", "navigator.setAppBadge", "navigator.vibrate", "trustedTypes"];
 
@@ -240,6 +266,12 @@ export default [
     plugins: { compat },
     settings: { polyfills: OPTIONAL },
     rules: { "compat/compat": "error" },
+  },
+  {
+    files: ["{chat,client,e2ee,npm,operator}/**"],
+    ignores: ["**/tests/**"],
+    plugins: { timers },
+    rules: { "timers/bounded": "error" },
   },
   ...folderOrder,
   { files: ["chat/sw.js"], languageOptions: { globals: globals.serviceworker } },

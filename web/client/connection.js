@@ -8,6 +8,7 @@ import { sendRequestOf } from "./model/draft.js";
 import { Rules } from "./rules/rules.js";
 import { Watchdog } from "./rules/watchdog.js";
 import { claimsOf, lastingClaimsOf, signIn, withLabel } from "./sign-in.js";
+import { timerDelay } from "./timer-delay.js";
 
 /** @import { Calls, ChatOptions, Connection, ConnectionOptions, Entry, Position } from "./rookery.js" */
 /** @import { Winner } from "./dial/race.js" */
@@ -320,7 +321,7 @@ export class Wire {
       clearTimeout(this.#timer);
       // Set again after each frame: browsers delay the timers of hidden tabs, but less if no other timer has set them.
       if (this.delay > -Infinity) {
-        this.#timer = setTimeout(() => this.run((rules) => this.#due(rules)), -this.delay);
+        this.#timer = setTimeout(() => this.run((rules) => this.#due(rules)), timerDelay(-this.delay));
       }
     }
     return output;

@@ -48,6 +48,7 @@ export { memoryStore } from "./storage/memory-store.js";
 export { WaitWatch } from "./storage/wait-watch.js";
 export { acquireLock, withLock } from "./storage/web-lock.js";
 export { WriteQueue } from "./storage/write-queue.js";
+export { timerDelay } from "./timer-delay.js";
 
 /** @typedef {import("./storage/data.js").Change} Change */
 /**

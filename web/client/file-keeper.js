@@ -6,6 +6,7 @@ import { openFile } from "./media/open.js";
 import { fileOf } from "./model/file.js";
 import { statedSize } from "./model/stated-size.js";
 import { attachmentOf, isSilent, timeOf } from "./model/row.js";
+import { timerDelay } from "./timer-delay.js";
 import { Projector } from "./views/projector.js";
 
 /** @import { Conv, Message } from "./rookery.js" */
@@ -116,7 +117,7 @@ export class FileKeeper {
     this.#isRunning = false;
     if (!hasFailed || this.#signal.aborted) return;
     clearTimeout(this.#retryTimer);
-    this.#retryTimer = setTimeout(() => this.checkAll(), this.#retryAfter);
+    this.#retryTimer = setTimeout(() => this.checkAll(), timerDelay(this.#retryAfter));
     this.#retryAfter = Math.min(2 * this.#retryAfter, CHECK_EVERY);
   }
 

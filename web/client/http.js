@@ -1,6 +1,7 @@
 // HTTP: calls of the API, addresses of the nodes, and refusals.
 
 import { judgeAnswer } from "./answers.js";
+import { timerDelay } from "./timer-delay.js";
 
 /** @import { Calls, Codes, ReasonCode } from "./rookery.js" */
 
@@ -202,7 +203,7 @@ export class Nodes {
       if (options?.signal?.aborted) throw new Refusal(fault);
       const wait = fault.retry_after_ms ?? 100 * attempt;
       if (!isSafe || !fault.retry || attempt > this.urls.length + 2 || wait > 5_000) throw new Refusal(fault);
-      await new Promise((resolve) => setTimeout(resolve, wait));
+      await new Promise((resolve) => setTimeout(resolve, timerDelay(wait)));
     }
   }
 }

@@ -43,6 +43,7 @@ export { asciiDigits, fold, hasAll, search, wordsOf } from "./search.js";
 export { claimsOf, withLabel } from "./sign-in.js";
 export { BUSY_LOCK } from "./socket-claim.js";
 export { withLock } from "./storage/web-lock.js";
+export { timerDelay } from "./timer-delay.js";
 export { exceptionOf, isQuiet, totalUnread } from "./views/conversation-list.js";
 export { findMessages, firstMessageFrom } from "./views/query.js";
 

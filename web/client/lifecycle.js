@@ -12,6 +12,7 @@ import { Locks } from "./storage/locks.js";
 import { REASON, memoryStore } from "./storage/memory-store.js";
 import { SideStore } from "./storage/side-store.js";
 import { Tabs } from "./tabs.js";
+import { timerDelay } from "./timer-delay.js";
 
 /** @import { Link, Login } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -119,7 +120,7 @@ export class Lifecycle {
       if (mayPass && (user || (hasFunction && !attempt?.token))) await this.#openOffline(isCurrent, user);
       if (!isCurrent()) return;
       const run = () => void this.begin(Math.min(2 * pause, RETRY_MAX));
-      if (mayPass) this.#retry = { timer: setTimeout(run, pause), run };
+      if (mayPass) this.#retry = { timer: setTimeout(run, timerDelay(pause)), run };
       const refusal = new Refusal({ code: "unavailable", message: `${error?.message ?? error}`, retry: true });
       if (!mayPass || !this.#offline) return this.end(false, mayPass && !error?.retry ? refusal : error);
       this.#chat.link.set({ state: "connecting", retryAt: Date.now() + pause, refusal });

@@ -7,6 +7,7 @@
 
 import { Refusal } from "./http.js";
 import { reportRead, unreportedRead } from "./outbox/rows.js";
+import { timerDelay } from "./timer-delay.js";
 
 /** @import { Calls, Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -92,7 +93,7 @@ export class Requests {
     if (!unknown.length) return [];
     /** @type {Promise<never>} */
     const timeout = new Promise((_, reject) => {
-      AbortSignal.timeout(within).onabort = reject;
+      AbortSignal.timeout(timerDelay(within)).onabort = reject;
     });
     const found = await Promise.race([this.strangersAmong(unknown), timeout]).catch(() => {
       // A wrong request can be ended later. A read receipt cannot be taken back.

@@ -10,6 +10,7 @@ import { permits } from "./model/roles.js";
 import { isContent, isEdit, isSameEra } from "./model/row.js";
 import { TIMER } from "./model/timer.js";
 import { holesOf } from "./sources/holes.js";
+import { timerDelay } from "./timer-delay.js";
 
 /** @import { Conv, Settings } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -264,7 +265,7 @@ export class Repeater {
   #pause(ms) {
     return new Promise((resolve) => {
       if (this.#signal.aborted) return;
-      const timer = setTimeout(() => resolve(this.#timers.delete(timer)), ms);
+      const timer = setTimeout(() => resolve(this.#timers.delete(timer)), timerDelay(ms));
       this.#timers.add(timer);
     });
   }

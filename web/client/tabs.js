@@ -5,6 +5,7 @@ import { Answers } from "./live.js";
 import { SocketClaim, VERSION } from "./socket-claim.js";
 import { whileFrozen } from "./storage/freeze.js";
 import { acquireLock } from "./storage/web-lock.js";
+import { timerDelay } from "./timer-delay.js";
 
 /** @import { Client } from "./chat.js" */
 /** @import { Frame } from "./rules/effects.js" */
@@ -161,7 +162,7 @@ export class Tabs {
    */
   request(request, wait = 60_000) {
     const id = Math.random();
-    setTimeout(() => this.#answers.settle(id, { err: offline().fault }), wait);
+    setTimeout(() => this.#answers.settle(id, { err: offline().fault }), timerDelay(wait));
     this.post({ ask: id, request });
     return this.#answers.wait(id);
   }

@@ -2,6 +2,7 @@
 
 import { permits } from "./model/roles.js";
 import { TIMER, replaces } from "./model/timer.js";
+import { timerDelay } from "./timer-delay.js";
 
 /** @import { Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -56,7 +57,7 @@ export class TimerKeeper {
         conv,
         setTimeout(
           () => this.#repeat(conv).catch((error) => console.warn("rookery: cannot repeat a timer:", error)),
-          wait,
+          timerDelay(wait),
         ),
       );
     }

@@ -1,5 +1,6 @@
 // Device directory: the device chains of all users, as the nodes serve them and as this device trusts them.
 
+import { timerDelay } from "../client/encryption-port.js";
 import { hasBeenWriter } from "./bot-chains.js";
 import { ClusterClock } from "./cluster-clock.js";
 import { limiter } from "./concurrency-limit.js";
@@ -83,7 +84,7 @@ export async function withRetry(request, attempts = ATTEMPTS) {
     } catch (error) {
       const { retry, retryAfterMs = 0 } = /** @type {Refusal} */ (error);
       if (!retry || attempt >= attempts) throw error;
-      await new Promise((resolve) => setTimeout(resolve, Math.max(retryAfterMs, PAUSE * 2 ** attempt)));
+      await new Promise((resolve) => setTimeout(resolve, timerDelay(Math.max(retryAfterMs, PAUSE * 2 ** attempt))));
     }
   }
 }
@@ -117,7 +118,7 @@ export function pacer(isOver) {
         if (code !== "rate_limited" || isOver()) throw error;
         // Each waiting request gets a time of its own.
         next = Math.max(next, Date.now()) + retryAfterMs;
-        await new Promise((resolve) => setTimeout(resolve, next - Date.now()));
+        await new Promise((resolve) => setTimeout(resolve, timerDelay(next - Date.now())));
       }
     }
   };

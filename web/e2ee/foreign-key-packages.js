@@ -1,5 +1,6 @@
 // Foreign key packages: the keys with which other devices are invited to a group.
 
+import { timerDelay } from "../client/encryption-port.js";
 import { pacer, withRetry } from "./device-directory.js";
 import { SealError } from "./error.js";
 import { limiter } from "./concurrency-limit.js";
@@ -56,7 +57,7 @@ export class Packages {
         `no device of ${namesOf(others)} has keys for new messages. Try again later`,
       );
     // A new device uploads its packages after its approval.
-    await new Promise((resolve) => setTimeout(resolve, wait));
+    await new Promise((resolve) => setTimeout(resolve, timerDelay(wait)));
     return this.of(stream, audience, checked, 2 * wait);
   }
 

@@ -1,6 +1,6 @@
 // Invitation files: the Welcome of a large group is in a file of the cluster, because it does not fit into a message.
 
-import { atNode, offline, uploadFile } from "../client/encryption-port.js";
+import { atNode, offline, timerDelay, uploadFile } from "../client/encryption-port.js";
 import { fromBase64, hash } from "./encoding.js";
 import { SealError } from "./error.js";
 import { FILE, readWelcome } from "./mls.js";
@@ -97,7 +97,7 @@ export class Invitations {
         const response = await node.ask("GET", path, { headers, signal });
         const length = Math.min(Number(response.headers.get("content-length")) || FILE_MAX, FILE_MAX);
         clearTimeout(timer);
-        timer = setTimeout(() => late.abort(), deadline - Date.now() + length * BYTE_TIME);
+        timer = setTimeout(() => late.abort(), timerDelay(deadline - Date.now() + length * BYTE_TIME));
         // The connection can break within the answer.
         return new Uint8Array(
           await response.arrayBuffer().catch(() => {

@@ -1,6 +1,6 @@
 // Own device: its keys, its place in the device chain, and the approval of other devices.
 
-import { live } from "../client/encryption-port.js";
+import { live, timerDelay } from "../client/encryption-port.js";
 import { offerOf } from "./backup/key-handover.js";
 import { createKeys, devicesOf, digitsOf, isSpare, nextEntry, readEntry, sign } from "./device-chain.js";
 import { withRetry } from "./device-directory.js";
@@ -208,7 +208,7 @@ export class OwnDevice {
       }
       console.warn("rookery: cannot check the keys of this device:", error);
     }
-    if (this.#isKeeper && !this.isOver) this.#timer = setTimeout(() => this.look(), wait);
+    if (this.#isKeeper && !this.isOver) this.#timer = setTimeout(() => this.look(), timerDelay(wait));
   }
 
   /** Returns whether this device is in the chain. Begins the chain, or asks the other devices. @returns {Promise<boolean>} */

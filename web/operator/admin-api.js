@@ -39,14 +39,13 @@ export class HttpError extends Error {
  *
  * @param {"GET" | "POST" | "PUT" | "DELETE"} method
  * @param {string} path
- * @param {{ body?: object, within?: number }} [options] `within` is the timeout in milliseconds.
+ * @param {{ body?: object, signal?: AbortSignal }} [options]
  */
-export async function request(method, path, { body, within = WITHIN } = {}) {
+export async function request(method, path, { body, signal = AbortSignal.timeout(WITHIN) } = {}) {
   const token = adminToken.value;
   const headers = new Headers(body && { "content-type": "application/json" });
   // A header cannot carry other characters. The node then refuses the request as for any wrong token.
   if (token && /^[ -~]+$/.test(token)) headers.set("authorization", `Bearer ${token}`);
-  const signal = AbortSignal.timeout(within);
   const answer = await fetch(path, {
     method,
     headers,

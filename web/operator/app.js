@@ -55,7 +55,7 @@ let answered = Date.now();
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let next;
 
-const get = (/** @type {string} */ path) => request("GET", path, { within: WITHIN });
+const get = (/** @type {string} */ path) => request("GET", path, { signal: AbortSignal.timeout(WITHIN) });
 const PARTS = /** @type {const} */ (["cluster", "people", "reports"]);
 const wantedPart = () => PARTS.find((part) => location.hash === `#${part}`) ?? "cluster";
 const wantsCluster = () => wantedPart() === "cluster";

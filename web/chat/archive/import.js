@@ -3,7 +3,7 @@
 // The group is the record of the progress. An import that begins again compares the archive with it, and sends only what is
 // missing.
 
-import { LATE_FILE, sendOnce } from "../../client/internal.js";
+import { LATE_FILE, sendOnce, timerDelay } from "../../client/internal.js";
 import { shareWithNewMembers } from "../encryption/group-history.js";
 import { busyWith } from "../ui/busy-tabs.js";
 import { placeholderFor } from "../messages/missing-files.js";
@@ -35,7 +35,7 @@ const SHOW_EVERY = 200;
 const FILE_REFUSED = ["too_large", "gone", "bad_request"];
 
 /** @param {number} ms */
-const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+const pause = (ms) => new Promise((resolve) => setTimeout(resolve, timerDelay(ms)));
 
 /** The running or last import of this page. @type {Import | undefined} */
 export let current;

@@ -1,7 +1,7 @@
 // Call: state, media and signals of this device, for calls with one person and in groups.
 // `docs/protocol/message-kinds.md` describes the signals.
 
-import { live } from "../../client/internal.js";
+import { live, timerDelay } from "../../client/internal.js";
 import { clusterTime } from "./journal.js";
 import { PreparedLine } from "./prepared-line.js";
 import { CallKeys } from "./keys.js";
@@ -212,7 +212,7 @@ export class Call {
   /** @param {number} ms @param {Outcome} outcome */
   endAfter(ms, outcome) {
     clearTimeout(this.#deadline);
-    this.#deadline = setTimeout(() => this.finish(outcome, true), ms);
+    this.#deadline = setTimeout(() => this.finish(outcome, true), timerDelay(ms));
   }
 
   cancelEnd() {

@@ -1,6 +1,7 @@
 // Call of a group: each device connects with each other one. People join and leave at any time.
 // In a group that does not fit into one call, the call is *quiet*: it rings nobody, and members join it from the chat.
 
+import { timerDelay } from "../../client/internal.js";
 import { Call, RING_EVERY, RING_FOR, RING_LOST } from "./call.js";
 import { t } from "../i18n/translation.js";
 import { isKnownBot } from "../ui/names.js";
@@ -183,7 +184,7 @@ export class GroupCall extends Call {
   /** @param {number} ms */
   #announceLater(ms) {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#announce(), ms);
+    this.#timer = setTimeout(() => this.#announce(), timerDelay(ms));
   }
 
   /** Tells the group of the call. The caller rings, and then the device with the smallest leg goes on. */

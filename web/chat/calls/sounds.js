@@ -1,5 +1,6 @@
 // Sounds of calls: ringing, the ringing tone for the caller, and the end of a call.
 
+import { timerDelay } from "../../client/internal.js";
 import { playMelody, startSpeaker } from "../ui/speaker.js";
 
 /** `every`: seconds between two starts, or 0 for a single one. @type {Record<"ring" | "calling" | "end", import("../ui/speaker.js").Melody & { every: number }>} */
@@ -40,7 +41,7 @@ export function play(name) {
   const end = new AbortController();
   const once = () => void playMelody(melody, end.signal);
   once();
-  const timer = melody.every ? setInterval(once, melody.every * 1_000) : 0;
+  const timer = melody.every ? setInterval(once, timerDelay(melody.every * 1_000)) : 0;
   return () => {
     clearInterval(timer);
     end.abort();

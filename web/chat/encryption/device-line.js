@@ -1,6 +1,7 @@
 // A line above the conversations while this device, or another one of the user, waits for approval, and until a new device has
 // the earlier messages. A new device explains the approval once, right after the sign-in.
 
+import { timerDelay } from "../../client/internal.js";
 import { isPublicAccount } from "../demo/demo.js";
 import { DeviceApproval } from "./device-approval.js";
 import { el, emit, LiveElement } from "../ui/element.js";
@@ -102,7 +103,7 @@ export class DeviceLine extends LiveElement {
     const left = since + ANSWERED_WITHIN - Date.now();
     clearTimeout(this.#timer);
     if (left > 0) {
-      this.#timer = setTimeout(() => this.#refresh(), left);
+      this.#timer = setTimeout(() => this.#refresh(), timerDelay(left));
       return [t("Your earlier messages are on their way.")];
     }
     return [

@@ -1,6 +1,6 @@
 // Encryption: loads and starts the code that encrypts messages.
 
-import { live } from "../../client/internal.js";
+import { live, timerDelay } from "../../client/internal.js";
 import { isInventedGroup, isPublicAccount } from "../demo/demo.js";
 import { ACCOUNT_NOTICE, takeNotice } from "../notifications/account-notice.js";
 import { savedSettings } from "./saved-settings.js";
@@ -24,7 +24,7 @@ const RETRY_MS = 3_000;
 const PAUSES_MS = [1_000, 2_000, 4_000, 8_000, 16_000];
 
 /** @param {number} ms @returns {Promise<undefined>} */
-const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms, undefined));
+const pause = (ms) => new Promise((resolve) => setTimeout(resolve, timerDelay(ms), undefined));
 
 /** The running encryption. Undefined until it is loaded. */
 export const encryption = live(/** @type {Encryption | undefined} */ (undefined));

@@ -3,6 +3,7 @@
 // WebKit replaces no notification by its tag, and ignores `close()` in a notification's first 30 seconds. There, each
 // notification about messages has only its new lines, and stays as it is until it is closed.
 
+import { timerDelay } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { bodyOf, isDuplicate } from "./tray-rules.js";
 
@@ -179,7 +180,7 @@ function close(registration, notification) {
   setTimeout(() => {
     closing.delete(id);
     closeInTray(registration, ({ data }) => data?.id === id).catch(console.warn);
-  }, wait);
+  }, timerDelay(wait));
 }
 
 /**

@@ -1,6 +1,6 @@
 // Move transfer: the inventory of the old device, and the work with which the new device completes its copy.
 
-import { fileOf, isSilent, isUnreadable, newCid } from "../../client/internal.js";
+import { fileOf, isSilent, isUnreadable, newCid, timerDelay } from "../../client/internal.js";
 import { RemoteFiles } from "../../e2ee/backup/remote-files.js";
 import { linesOf, storeText } from "../../e2ee/earlier-messages/answer-files.js";
 import { needsNewSpare } from "../encryption/passkey-rules.js";
@@ -105,7 +105,7 @@ export async function answerQuestion(chat, running, question, signal) {
     if (JSON.stringify(answer) !== JSON.stringify(last)) await postMove(chat, answer);
     if (isComplete(answer)) return;
     expired = await download(chat, files, signal);
-    await new Promise((resolve) => setTimeout(resolve, pause));
+    await new Promise((resolve) => setTimeout(resolve, timerDelay(pause)));
   }
 }
 

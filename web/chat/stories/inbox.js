@@ -1,7 +1,7 @@
 // Story inbox: keeps stories on this device until their time is over. A story is a silent message without a target. The
 // library reports such messages as `other`, and does not store them.
 
-import { fileOf, live, loadFiles } from "../../client/internal.js";
+import { fileOf, live, loadFiles, timerDelay } from "../../client/internal.js";
 import { moveAnswerToChat } from "./drafts.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
@@ -68,7 +68,7 @@ export function keepStories(given) {
     if (over.length) return void remove(over);
     clearTimeout(timer);
     const next = Math.min(...ends.map(([, end]) => end));
-    if (next < Infinity) timer = setTimeout(expire, next - clusterTime(chat));
+    if (next < Infinity) timer = setTimeout(expire, timerDelay(next - clusterTime(chat)));
   }
 
   /** Deletes stories, the copies of their texts, and their files. @param {string[]} mids */

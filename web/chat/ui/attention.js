@@ -1,5 +1,6 @@
 // Attention: whether a person is at this page, judged by its visibility and by recent input.
 
+import { timerDelay } from "../../client/internal.js";
 import { isInFront } from "./platform.js";
 
 /** Time without input after which the person counts as away, in milliseconds. */
@@ -35,7 +36,7 @@ export const attention = {
 function update() {
   const isNow = isAttended();
   clearTimeout(timer);
-  if (isNow) timer = setTimeout(update, lastInput + AWAY_AFTER - Date.now());
+  if (isNow) timer = setTimeout(update, timerDelay(lastInput + AWAY_AFTER - Date.now()));
   if (isNow === announced) return;
   announced = isNow;
   for (const listener of [...listeners]) listener(isNow);

@@ -1,5 +1,6 @@
 // Creates DOM elements. Text arguments always become text nodes, never HTML.
 
+import { timerDelay } from "../../client/internal.js";
 import { cancelDraw, postponeDraw, requestDraw } from "./frame.js";
 
 /**
@@ -120,7 +121,7 @@ export class LiveElement extends HTMLElement {
    * @param {() => void} run
    */
   repeat(ms, run) {
-    const timer = setInterval(run, ms);
+    const timer = setInterval(run, timerDelay(ms));
     this.#ends.push(() => clearInterval(timer));
   }
 

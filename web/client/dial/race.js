@@ -1,5 +1,7 @@
 // Race: tries nodes one after the other, without waiting for the timeout of a silent one (RFC 8305, "Happy Eyeballs").
 
+import { timerDelay } from "../timer-delay.js";
+
 /** Time that the first attempt has for itself, in milliseconds. It doubles for each further one. */
 const HEAD_START = 1_000;
 
@@ -52,7 +54,7 @@ export function race(urls, attempt, done, goesOn) {
     timer = setTimeout(() => {
       headStart *= 2;
       startNext();
-    }, headStart);
+    }, timerDelay(headStart));
   };
   startNext();
   return cancel;

@@ -5,6 +5,7 @@ import { live } from "../live.js";
 import { FROZEN, whileFrozen } from "../storage/freeze.js";
 import { indexedDbStore } from "../storage/indexed-db.js";
 import { isFull } from "../storage/quota.js";
+import { timerDelay } from "../timer-delay.js";
 import { Copies } from "./copies.js";
 
 /** @import { Chat, Conv, MediaFile, Message, Store } from "../rookery.js" */
@@ -403,6 +404,6 @@ class Files {
     // A copy can be the last one, so the device's clock must not end it.
     if (erased.length) await this.#forgetCopies(({ mid }) => !!mid && erased.includes(mid));
     clearTimeout(this.#expiryTimer);
-    if (next < Infinity) this.#expiryTimer = setTimeout(() => this.#clean(), Math.min(next - Date.now(), DAY));
+    if (next < Infinity) this.#expiryTimer = setTimeout(() => this.#clean(), timerDelay(next - Date.now()));
   }
 }

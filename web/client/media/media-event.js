@@ -1,5 +1,7 @@
 // Media event: waits for an event of a player or a recorder. Browsers differ in the events that never come, so each wait ends.
 
+import { timerDelay } from "../timer-delay.js";
+
 /**
  * Resolves at the next event of this name. Rejects at the event `error`, after the time, and when the signal aborts.
  *
@@ -16,7 +18,7 @@ export function mediaEvent(medium, name, ms, signal) {
     medium.addEventListener(name, () => resolve(undefined), options);
     medium.addEventListener("error", () => reject(new Error(`the medium has failed before \`${name}\``)), options);
     signal?.addEventListener("abort", () => reject(signal.reason), options);
-    timer = setTimeout(() => reject(new Error(`no \`${name}\` within ${ms} ms`)), ms);
+    timer = setTimeout(() => reject(new Error(`no \`${name}\` within ${ms} ms`)), timerDelay(ms));
   }).finally(() => {
     clearTimeout(timer);
     end.abort();

@@ -1,5 +1,7 @@
 // Retry timer: ends the pause after a failed transfer, early if the chat has a new socket.
 
+import { timerDelay } from "../timer-delay.js";
+
 /** @import { Chat } from "../rookery.js" */
 
 /**
@@ -9,7 +11,7 @@
  */
 export function startRetryTimer({ link }, time, onDue) {
   const before = link.value;
-  const timer = setTimeout(onDue, time);
+  const timer = setTimeout(onDue, timerDelay(time));
   const unsubscribe = link.subscribe((present) => present !== before && present.state === "live" && onDue());
   return () => {
     clearTimeout(timer);

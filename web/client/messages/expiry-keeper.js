@@ -7,6 +7,7 @@ import { endOf } from "../model/row.js";
 import { removalOf } from "../outbox/rows.js";
 import { stageOf } from "../outbox/stages.js";
 import { isFull } from "../storage/quota.js";
+import { timerDelay } from "../timer-delay.js";
 import { addExpiries, expiriesIn, expiryRemoval, firstExpiries, indexAllExpiries } from "./expiry-index.js";
 
 /** @import { Change } from "../storage/data.js" */
@@ -22,8 +23,6 @@ const PAGE = 200;
 const DELAY = 1_000;
 /** Pause after a failure. */
 const RETRY_AFTER = 30_000;
-/** Longest pause. A timeout of 25 days overflows. */
-const PAUSE_MAX = 86_400_000;
 
 export class ExpiryKeeper {
   #messages;
@@ -90,7 +89,7 @@ export class ExpiryKeeper {
     if (!this.#clock || !this.#isLive || at >= this.#dueAt) return;
     this.#dueAt = at;
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#run(), Math.min(Math.max(at - this.#clock(), 0), PAUSE_MAX));
+    this.#timer = setTimeout(() => this.#run(), timerDelay(at - this.#clock()));
   }
 
   /** Resolves when its write has begun: a full store must not hold up the caller. @returns {Promise<void>} */

@@ -1,6 +1,7 @@
 // Storage state: whether this device can store messages and keys, in this tab and in the tab with the socket.
 
 import { live } from "../live.js";
+import { timerDelay } from "../timer-delay.js";
 import { BLOCKED_AFTER } from "./wait-watch.js";
 
 /** @import { StorageState as State } from "../rookery.js" */
@@ -36,7 +37,7 @@ export class StorageState {
     // A tab keeps its locks while it repeats a write. So a failed write explains a wait, even for a moment after its end.
     const cause = failures.find((each) => each !== "blocked") ?? failures[0];
     const isExplained = cause === "blocked" && this.#shown && this.#shown !== "blocked";
-    if (isExplained) this.#timer = setTimeout(() => this.#show(cause), BLOCKED_AFTER * 1_000);
+    if (isExplained) this.#timer = setTimeout(() => this.#show(cause), timerDelay(BLOCKED_AFTER * 1_000));
     else this.#show(cause);
   }
 

@@ -4,6 +4,7 @@ import { live } from "../live.js";
 import { isBlocked, isSilent } from "../model/row.js";
 import { isMentioned, unreadOf, unseenOf } from "../model/summary.js";
 import { withdrawalKey } from "../model/withdrawal.js";
+import { timerDelay } from "../timer-delay.js";
 import { callLineOf, shownCalls } from "./call-lines.js";
 import { Projector } from "./projector.js";
 
@@ -12,9 +13,6 @@ import { Projector } from "./projector.js";
 /** @import { Row } from "../model/row.js" */
 /** @import { Summary } from "../model/summary.js" */
 /** @import { Local } from "./projector.js" */
-
-/** Longest pause before the list looks for previews that have disappeared, in milliseconds. A timeout of 25 days overflows. */
-const PAUSE_MAX = 86_400_000;
 
 export class List {
   #host;
@@ -101,7 +99,7 @@ export class List {
     if (!timed.length) return;
     const next = timed.reduce((first, { last }) => Math.min(first, last?.expiresAt ?? Infinity), Infinity);
     const hide = () => this.refresh(timed.map(({ conv }) => conv));
-    this.#expiryTimer = setTimeout(hide, Math.min(next - Date.now(), PAUSE_MAX));
+    this.#expiryTimer = setTimeout(hide, timerDelay(next - Date.now()));
     // A program in Node.js must end after `close`.
     Object(this.#expiryTimer).unref?.();
   }

@@ -1,6 +1,7 @@
 // Followed messages: single messages that a screen shows apart from the timeline, such as a quote or a selection.
 
 import { isSilent, timeOf } from "../model/row.js";
+import { timerDelay } from "../timer-delay.js";
 
 /** @import { Conv, Message } from "../rookery.js" */
 /** @import { Touched } from "../messages/notices.js" */
@@ -14,8 +15,6 @@ import { isSilent, timeOf } from "../model/row.js";
  * @property {Promise<unknown>} [reading] Newest read. Earlier ones are ignored.
  * @property {ReturnType<typeof setTimeout>} [expiryTimer]
  */
-
-const DAY = 86_400_000;
 
 export class FollowedMessages {
   #talk;
@@ -66,10 +65,10 @@ export class FollowedMessages {
     const left = message?.expiresAt && !message.erased ? message.expiresAt - Date.now() : undefined;
     if (left !== undefined) {
       const expire = () => {
-        if (left <= DAY) follower.last = undefined;
+        if (timerDelay(left) >= left) follower.last = undefined;
         void this.#read(follower);
       };
-      follower.expiryTimer = setTimeout(expire, Math.min(left, DAY));
+      follower.expiryTimer = setTimeout(expire, timerDelay(left));
     }
     follower.show(message);
   }

@@ -6,6 +6,7 @@ import { isEqual } from "../messages/row-changes.js";
 import { isStarred, project, stateOf } from "../model/projection.js";
 import { hasReceivedSeq, isContent, isSameEra, isSilent, sharedBy } from "../model/row.js";
 import { unreadOf } from "../model/summary.js";
+import { timerDelay } from "../timer-delay.js";
 import { callLineOf, shownCalls, withCallLines } from "./call-lines.js";
 import { GapLines } from "./gap-lines.js";
 import { unsentRelations } from "./projector.js";
@@ -24,7 +25,6 @@ import { PAGE, Timeline } from "./timeline.js";
 
 /** Maximum number of unread messages that are loaded to find the first one. */
 const UNREAD_MAX = 5_000;
-const DAY = 86_400_000;
 
 export class MessageList {
   /** @type {Live<readonly Message[]>} */
@@ -242,8 +242,7 @@ export class MessageList {
       Infinity,
     );
     clearTimeout(this.#expiryTimer);
-    if (nextExpiry < Infinity)
-      this.#expiryTimer = setTimeout(() => this.#show(), Math.min(nextExpiry - Date.now(), DAY));
+    if (nextExpiry < Infinity) this.#expiryTimer = setTimeout(() => this.#show(), timerDelay(nextExpiry - Date.now()));
     // A program in Node.js must end after `close`.
     Object(this.#expiryTimer).unref?.();
   }

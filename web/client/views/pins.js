@@ -2,6 +2,7 @@
 
 import { live } from "../live.js";
 import { PIN, isBefore, isBlocked, isSilent, isUnencrypted, timeOf } from "../model/row.js";
+import { timerDelay } from "../timer-delay.js";
 
 /** @import { Conv, Link, Live, Message, Pin } from "../rookery.js" */
 /** @import { Touched } from "../messages/notices.js" */
@@ -13,7 +14,6 @@ import { PIN, isBefore, isBlocked, isSilent, isUnencrypted, timeOf } from "../mo
 export const PINS_MAX = 20;
 /** Number of pins whose messages are looked for. A participant can invent targets, and each one costs a request. */
 const TARGETS_MAX = 100;
-const DAY = 86_400_000;
 
 export class Pins {
   #talk;
@@ -86,7 +86,7 @@ export class Pins {
     this.shown.set(pins);
     const end = Math.min(...pins.map(({ message }) => message.expiresAt ?? Infinity));
     clearTimeout(this.#expiryTimer);
-    if (end < Infinity) this.#expiryTimer = setTimeout(() => this.#refresh(), Math.min(end - Date.now(), DAY));
+    if (end < Infinity) this.#expiryTimer = setTimeout(() => this.#refresh(), timerDelay(end - Date.now()));
     // A program in Node.js must end after `close`.
     Object(this.#expiryTimer).unref?.();
   }

@@ -5,7 +5,15 @@
 // them, and `keys.js` has its key. This file decides when `sync.js` runs. There, `reader.js` stores unknown segments and notes
 // them in `inventory.js`. Then `writer.js` adds the lines that `local-rows.js` and `records.js` miss in the inventory.
 
-import { DELETE, changedConversation, isNewGap, isSilent, live, messageIn } from "../../client/encryption-port.js";
+import {
+  DELETE,
+  changedConversation,
+  isNewGap,
+  isSilent,
+  live,
+  messageIn,
+  timerDelay,
+} from "../../client/encryption-port.js";
 import { queue } from "../concurrency-limit.js";
 import { isSpare } from "../device-chain.js";
 import { SealError } from "../error.js";
@@ -188,7 +196,7 @@ export class Backup {
       this.#dueAt = Infinity;
       // The approval and the next connection plan another run.
       if (this.#isReady && !this.#isQueued) this.#run({}, true).catch((error) => this.#log(error));
-    }, wait);
+    }, timerDelay(wait));
   }
 
   get #isReady() {

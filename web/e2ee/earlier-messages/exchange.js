@@ -5,7 +5,7 @@
 // carries long answers as files.
 // `audiences.js` records for whom a message was encrypted, and `transfer.js` asks the user's other devices for all messages.
 
-import { DELETE, NICKNAMES, holesOf, isNewGap, live } from "../../client/encryption-port.js";
+import { DELETE, NICKNAMES, holesOf, isNewGap, live, timerDelay } from "../../client/encryption-port.js";
 import { readableContent } from "../chat-rows.js";
 import { withRetry } from "../device-directory.js";
 import { random, toHex } from "../encoding.js";
@@ -170,8 +170,9 @@ export class EarlierMessages {
 
   /** Plans a run that handles questions and answers, and asks for missing messages. @param {number} [wait] */
   schedule(wait = 0) {
+    const delay = Math.min(wait, RUN_EVERY);
     // This clock runs like the timer, also when the user sets the clock of the device.
-    const at = performance.now() + Math.min(wait, RUN_EVERY);
+    const at = performance.now() + delay;
     if (at >= this.#dueAt || this.#device.isOver) return;
     this.#dueAt = at;
     clearTimeout(this.#timer);
@@ -179,7 +180,7 @@ export class EarlierMessages {
       this.#dueAt = Infinity;
       // One tab at a time does this.
       this.#vault.alone("earlier", (lost) => this.#work(lost));
-    }, at - performance.now());
+    }, timerDelay(delay));
   }
 
   stop() {

@@ -6,6 +6,7 @@
 // A member is explained by the announced users or by a membership row. One write changes both, and the comparison reads both
 // under the lock of the vault. Otherwise it could find a member in neither.
 
+import { timerDelay } from "../../client/encryption-port.js";
 import { unbrokenLog, usersOf } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
 import { commonStreamOf, userOf } from "../streams.js";
@@ -68,7 +69,7 @@ export class ReaderWatch {
     clearTimeout(this.#timer);
     if (device.isOver) return;
     const checkAll = (/** @type {AbortSignal} */ lost) => (this.#work = this.#work.then(() => this.#checkAll(lost)));
-    this.#timer = setTimeout(() => vault.alone("readers", checkAll), wait);
+    this.#timer = setTimeout(() => vault.alone("readers", checkAll), timerDelay(wait));
   }
 
   stop() {

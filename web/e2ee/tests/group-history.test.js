@@ -141,6 +141,23 @@ test("a member whom a node invents gets no history, and one with a link gets it 
   await gotNothing(eve, ann);
 });
 
+test("the history and its erasures are sent after a first share, too", { skip }, async (t) => {
+  // A browser wraps a delay of `0 - Date.now()` to 32 bits, which makes days of it on half of all dates.
+  const realTimeout = setTimeout;
+  const wrapped = (run, ms, ...rest) =>
+    ms < -(2 ** 31) ? realTimeout(run, 2 ** 30).unref() : realTimeout(run, ms, ...rest);
+  t.mock.method(globalThis, "setTimeout", wrapped);
+  const [ann, bob, cat] = await enterAll("ann", "bob", "cat");
+  const group = await groupOf(ann, []);
+  const code = await group.send("Door code");
+  await group.add(bob.user);
+  await sees(bob, group, "Before");
+  await group.erase(code);
+  await until(bob.chat.talk(group.conv).messages, (all) => !bodies(all).includes("Door code"));
+  await group.add(cat.user);
+  await sees(cat, group, "Before");
+});
+
 test(
   "an answer about many members ends the question on the admin's other device, which sends nothing",
   { skip },
