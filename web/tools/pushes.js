@@ -26,7 +26,7 @@ await runSeeds(`stories of ${steps} steps`, { from, seeds, seconds, jobs, option
   );
   const scripts = await scriptsOf();
   return async (seed) => {
-    const node = await startNode();
+    const node = await startNode(seed);
     const result = await play(node, scripts, platformOf(seed), stepsOf(seed, steps), seed).finally(node.stop);
     const kinds = [...new Set(result.faults.map((/** @type {{ kind: string }} */ { kind }) => kind))];
     const verdict = kinds.length ? `WRONG: ${kinds.join(", ")}` : "right";

@@ -93,19 +93,19 @@ ${settings}`,
  * @param {number} nodes 1 to 5.
  * @param {string} [settings] Further tables of `cluster.toml`.
  * @param {{ isDefault?: boolean, previous?: string, pages?: string, auth?: string, hasRelay?: boolean, url?: string,
- *   recorded?: Recorded, shards?: number, hasProductTimers?: boolean }} [how]
+ *   recorded?: Recorded, shards?: number, hasProductTimers?: boolean, env?: NodeJS.ProcessEnv }} [how]
  *   `isDefault`: `dev` writes its own configuration, and
  *   serves the pages of its program. `previous`: program that runs until `upgrade`. `pages`: directory with other pages.
  *   `auth`: settings of `[auth]` in the place of the open registration.
  *   `hasRelay`: the first node relays calls, at the port of a fifth node. `url`: replaces `ROOKERY_URL`.
  *   `recorded`: data with which the nodes begin. `shards`: replaces the few shards of a test cluster.
- *   `hasProductTimers`: for a test that suspends a node or measures a failover.
+ *   `hasProductTimers`: for a test that suspends a node or measures a failover. `env`: environment of the program.
  *   A cluster with `isDefault`, `previous` or `recorded` has the product's shards and timers.
  */
 export async function start(
   nodes,
   settings = "",
-  { isDefault, previous, pages, auth, hasRelay, recorded, url: known = process.env.ROOKERY_URL, ...preset } = {},
+  { isDefault, previous, pages, auth, hasRelay, recorded, env, url: known = process.env.ROOKERY_URL, ...preset } = {},
 ) {
   const nothing = async () => {};
   if (known) {
@@ -135,7 +135,7 @@ export async function start(
   let running = previous ?? program;
 
   const run = async () => {
-    child = spawn(running, options, { stdio: ["ignore", "pipe", "pipe"] });
+    child = spawn(running, options, { env, stdio: ["ignore", "pipe", "pipe"] });
     text = "";
     child.stderr?.on("data", (part) => {
       text += part;
@@ -179,7 +179,7 @@ export async function start(
   const names = [..."abcde".slice(0, nodes)];
   /** Runs a command of the program with the configuration of this cluster, and returns its output. @param {string[]} given */
   const command = async (...given) =>
-    (await promisify(execFile)(running, [...given, "--config", join(data, "cluster.toml")])).stdout;
+    (await promisify(execFile)(running, [...given, "--config", join(data, "cluster.toml")], { env })).stdout;
   return {
     urls,
     data,
@@ -188,12 +188,8 @@ export async function start(
     async backup() {
       await end();
       const archive = await mkdtemp(join(data, "backup-"));
-      await promisify(execFile)(running, [
-        "archive",
-        ...names.flatMap((name) => ["--data", join(data, name)]),
-        "--to",
-        archive,
-      ]);
+      const sources = names.flatMap((name) => ["--data", join(data, name)]);
+      await promisify(execFile)(running, ["archive", ...sources, "--to", archive], { env });
       await run();
       return archive;
     },

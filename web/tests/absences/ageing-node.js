@@ -2,22 +2,19 @@
 //
 // A node deletes nothing because of its wall clock alone. A preloaded library therefore advances its monotonic clock, too.
 
-import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, openSync, writeSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json, text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { start } from "../../client/tests/cluster.js";
 import { DEADLINE, eventually } from "../support/eventually.js";
 import { backdate } from "../support/tokens.js";
 import { Clock } from "../walk/clock.js";
 import { PASSWORD } from "../walk/device.js";
+import { NodeClock, leadOf } from "../walk/node-clock.js";
 import { countRefusal } from "../walk/refusals.js";
 
 export const HOUR = 3_600_000;
@@ -34,58 +31,45 @@ const RENEWAL_PASS_EVERY = 601_000;
 const RENEWED_AFTER = 20 * DAY;
 const [FIRST_JUMP_MAX, JUMP_MAX] = [35 * DAY, 58 * DAY];
 
-const SOURCE = fileURLToPath(new URL("clocks-ahead.c", import.meta.url));
 /** All retention times are those of the product. */
 const SETTINGS = '[storage]\ndurability = "memory"\n\n[process]\ndrain_notice_s = 0\n';
 
 export class AgeingNode {
   /** Clock of all devices. The node skips the seconds of a visit, because each jump wakes all its periodic work. */
-  clock = new Clock((ahead, ms) => ms >= SEARCH_EVERY && this.#setLead(ahead));
+  clock;
   /** Number of canaries that have expired. */
   expiries = 0;
   /** Messages to a user without a device, oldest first: `mid` and `at`. */
   #canaries = [];
   #tokens = {};
   #folder;
-  #leadFile;
-  #variables;
+  #firstLead;
+  #nodeClock;
   #cluster;
   #excuses;
 
-  /** `excuses` counts the refusals of the requests that this class retries. */
-  constructor(excuses) {
+  /** `excuses` counts the refusals of the requests that this class retries. `seed` chooses the date. */
+  constructor(excuses, seed) {
+    this.#firstLead = leadOf(seed);
+    this.clock = new Clock(this.#firstLead, (ahead, ms) => ms >= SEARCH_EVERY && this.#nodeClock.setLead(ahead));
     this.#excuses = excuses;
   }
 
   /** With `hasShortTokens`, a token lasts the usual 30 days. Each sign-in after that costs a password hash. */
   async start({ hasShortTokens }) {
     this.#folder = await mkdtemp(join(tmpdir(), "rookery-absences-"));
-    const [library, lead] = ["clocks-ahead.so", "lead"].map((name) => join(this.#folder, name));
-    await promisify(execFile)("cc", ["-O2", "-shared", "-fPIC", "-o", library, SOURCE, "-ldl"]);
-    this.#leadFile = openSync(lead, "w");
-    this.#setLead(0);
-    this.#variables = { LD_PRELOAD: library, CLOCKS_AHEAD: lead };
+    this.#nodeClock = await NodeClock.create(this.#folder, this.#firstLead);
+    const { env } = this.#nodeClock;
     const auth = `open_registration = true\n${hasShortTokens ? "" : "token_days = 3650"}`;
-    this.#cluster = await this.#withLead(() => start(1, SETTINGS, { url: "", pages: this.#folder, shards: 1, auth }));
+    this.#cluster = await start(1, SETTINGS, { url: "", pages: this.#folder, shards: 1, auth, env });
     [this.url] = this.#cluster.urls;
     // The keeper sends the canaries.
     for (const user of ["keeper", "canary"])
       this.#tokens[user] = (await this.#send("POST", "/v1/register", { user, password: PASSWORD })).token;
   }
 
-  /** Runs a task whose new processes have the clocks of the node. */
-  async #withLead(task) {
-    const { env } = process;
-    process.env = { ...env, ...this.#variables };
-    try {
-      return await task();
-    } finally {
-      process.env = env;
-    }
-  }
-
   renew() {
-    return this.#withLead(() => this.#cluster.command("renew", "--yes"));
+    return this.#cluster.command("renew", "--yes");
   }
 
   /** Deletes an account for good, which needs a fresh sign-in. */
@@ -95,14 +79,9 @@ export class AgeingNode {
     if (!answer.erased) throw new Error(`the account of ${user} is not deleted: ${JSON.stringify(answer)}`);
   }
 
-  /** The node has the file in its memory, so the file must not get shorter. */
-  #setLead(ms) {
-    writeSync(this.#leadFile, new BigInt64Array([BigInt(ms)]), 0, 8, 0);
-  }
-
   /** Makes a request as a user without a device. Returns the answer with its `status`. */
   async #call(user, method, path, body = undefined) {
-    const days = Math.floor((this.clock.now() - Date.now() - HOUR) / DAY);
+    const days = Math.floor((this.clock.now() - Date.now() - this.#firstLead - HOUR) / DAY);
     return this.#send(method, path, body, await backdate(this.#cluster, this.#tokens[user], -days));
   }
 
@@ -172,7 +151,6 @@ export class AgeingNode {
   async stop() {
     this.clock.stop();
     await this.#cluster?.stop();
-    if (this.#leadFile) closeSync(this.#leadFile);
     await rm(this.#folder, { recursive: true });
   }
 }

@@ -88,12 +88,9 @@ class ChainWatch extends Agent {
 
 export class Family {
   excuses = new Excuses();
-  node = new AgeingNode(this.excuses);
-  clock = this.node.clock;
   model = new Model(this);
   agent = new ChainWatch({ keepAlive: true });
   subtle = createSubtle();
-  questions = new Questions(this.clock);
   /** The tabs treat the messages of strangers as requests, as the web chat does. */
   hasRequests = true;
   devices = [];
@@ -110,14 +107,18 @@ export class Family {
   /** Users who are away, with the time of their return. */
   away = new Map();
   #libraries;
-  #begunAt = this.clock.now();
+  #begunAt;
   #words = 0;
   /** Kinds of the faults that have made the judge look again, by their kind and subject. */
   #lagging = new Map();
 
-  /** `seed` chooses the delays of storage and requests. */
+  /** `seed` chooses the date, and the delays of storage and requests. */
   constructor(seed) {
     this.seed = seed;
+    this.node = new AgeingNode(this.excuses, seed);
+    this.clock = this.node.clock;
+    this.questions = new Questions(this.clock);
+    this.#begunAt = this.clock.now();
   }
 
   /**

@@ -1,5 +1,5 @@
 // Years of a family: takes the steps, brings all devices together, and asks the judge.
-// A seed fixes the steps and the delays of storage and requests. The rest of the timing is real, so a fault can need several runs.
+// A seed fixes the steps, the date, and the delays of storage and requests. The rest of the timing is real, so a fault can need several runs.
 
 import { setMaxListeners } from "node:events";
 import { refusalFaults } from "../walk/refusals.js";
@@ -21,7 +21,7 @@ const QUESTIONS_END_WITHIN = 6;
 const QUIET_DAYS = 2;
 
 /**
- * Returns the `faults`, the `excused` differences, a `summary` and the `story`. `seed` chooses the delays.
+ * Returns the `faults`, the `excused` differences, a `summary` and the `story`. `seed` chooses the date and the delays.
  * With `endsAtFault`, no step follows a fault.
  */
 export async function liveThrough(libraries, { steps, seed, endsAtFault, ...options }) {

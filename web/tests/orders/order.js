@@ -8,7 +8,7 @@ import { libraryOf, releasedLibrary } from "../walk/library.js";
 import { Browser, Tab, globalsOf } from "./browser.js";
 import { judge } from "./judge.js";
 import { Node, SELF, isSilent } from "./node.js";
-import { Scheduler, randomOf } from "./scheduler.js";
+import { Scheduler, dateOf, randomOf } from "./scheduler.js";
 import { ACTIONS } from "./steps.js";
 import { Writer } from "./writer.js";
 
@@ -80,10 +80,6 @@ class ChatTab extends Tab {
 }
 
 export class Order {
-  scheduler = new Scheduler();
-  node = new Node(this.scheduler);
-  browser = new Browser(this.scheduler, this.node);
-  writer = new Writer(this);
   story = [];
   faults = [];
   excuses = new Excuses();
@@ -105,7 +101,14 @@ export class Order {
   #call;
 
   /** `libraries`: the tabs take them in turns. */
-  constructor(libraries, hasFiles) {
+  constructor(libraries, hasFiles, date = dateOf(0)) {
+    this.scheduler = new Scheduler(date);
+    this.node = new Node(this.scheduler);
+    this.browser = new Browser(this.scheduler, this.node);
+    this.writer = new Writer(this);
+    // A copy of a library remembers the time of its last id, so it cannot serve an earlier date.
+    for (const { load, slots } of libraries)
+      for (const [i, { tab }] of slots.entries()) if (tab?.browser.scheduler.now >= date) slots[i] = slotOf(load);
     this.#libraries = libraries;
     this.#hasFiles = hasFiles;
   }
@@ -281,6 +284,7 @@ export async function run(libraries, steps) {
   const order = new Order(
     libraries,
     steps.some(({ action }) => action === "sendFile"),
+    steps.at(-1)?.date,
   );
   try {
     for (const step of steps) await order.take(step);

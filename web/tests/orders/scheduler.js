@@ -1,5 +1,7 @@
 // Scheduler of an order: everything that a tab waits for is a task here, and a seeded choice runs one task at a time.
 
+import { browserDelay } from "../support/browser-delay.js";
+
 /** Returns a function with random numbers from 0 to 1. */
 export function randomOf(seed) {
   let state = Math.imul(seed + 1, 0x9e3779b1);
@@ -17,15 +19,18 @@ const afterMicrotasks = () => new Promise((resolve) => process.nextTick(resolve)
 /** Number of tasks after which the tabs count as busy for ever. */
 const TASKS_MAX = 50_000;
 
-/** Start of the last order. The copies of the library remember the time of their last id, so each order begins later. */
-let start = Date.UTC(2030, 0);
+/** Returns the start of a seed's order. The dates cover the 49.7 days after which a wrapped delay like `0 - Date.now()` repeats. */
+export const dateOf = (seed) => Date.UTC(2030, 0, 1, seed % 1_200);
 
 export class Scheduler {
-  now = (start += 3_600_000);
   random = randomOf(0);
   /** Tasks by their channel, such as a socket. Those of one channel keep their order. */
   #queues = new Map();
   #timers = new Set();
+
+  constructor(date) {
+    this.now = date;
+  }
 
   post(channel, task) {
     const queue = this.#queues.get(channel);
@@ -33,8 +38,9 @@ export class Scheduler {
     else this.#queues.set(channel, [task]);
   }
 
-  startTimer(call, ms = 0) {
-    const timer = { call, due: this.now + Math.ceil(ms) };
+  /** Rounds up, because no time passes during a task. A timer that is early by a fraction would repeat for ever. */
+  startTimer(call, ms) {
+    const timer = { call, due: this.now + browserDelay(Math.ceil(ms)) };
     this.#timers.add(timer);
     return timer;
   }

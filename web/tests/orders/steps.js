@@ -1,7 +1,7 @@
 // Steps of an order. Each has its own seed, so that it does nearly the same after the shrinker has dropped others.
 
 import { DIRECT, GROUP, SELF, isSilent } from "./node.js";
-import { randomOf } from "./scheduler.js";
+import { dateOf, randomOf } from "./scheduler.js";
 
 /** Number of steps before the device signs in, and after. */
 const [BEFORE, AFTER] = [8, 18];
@@ -256,7 +256,7 @@ function pick(table, random) {
   return Object.keys(table).find((name) => (left -= table[name][0]) < 0);
 }
 
-/** Returns the steps of a seed: `{ id, action, seed }`. */
+/** Returns the steps of a seed: `{ id, action, seed, date }`. Each has the date of the order, so that a shrunk order keeps it. */
 export function stepsOf(seed) {
   const random = randomOf(seed);
   const actions = [
@@ -264,7 +264,7 @@ export function stepsOf(seed) {
     "openTab",
     ...Array.from({ length: AFTER }, () => pick(random() < 0.5 ? ELSEWHERE : HERE, random)),
   ];
-  const stepOf = (action, id) => ({ id, action, seed: Math.floor(random() * 2 ** 30) });
+  const stepOf = (action, id) => ({ id, action, seed: Math.floor(random() * 2 ** 30), date: dateOf(seed) });
   const steps = actions.map(stepOf);
   for (let id = 100; seed % 5 < 2 && id < 100 + WRITING; id++)
     steps.splice(steps.length - Math.floor(random() * (AFTER + id - 100)), 0, stepOf(pick(UNSENT, random), id));

@@ -5,12 +5,15 @@
 
 import { createECDH, randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { mkdtemp, rm } from "node:fs/promises";
 import { Agent, createServer } from "node:http";
 import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { Nodes } from "../../client/http.js";
 import { isLive, open, start } from "../../client/tests/cluster.js";
 import { eventually } from "../support/eventually.js";
 import { Clock } from "../walk/clock.js";
+import { NodeClock, leadOf } from "../walk/node-clock.js";
 import { Judge } from "./judge.js";
 import { Phone } from "./phone.js";
 import { PLATFORMS, PushService, Tray } from "./platforms.js";
@@ -18,12 +21,14 @@ import { PLATFORMS, PushService, Tray } from "./platforms.js";
 const PASSWORD = "correct horse";
 const [FRIENDS, STRANGER] = [["ann", "mum", "cem"], "eve"];
 
-/** Node that all stories of a process share, with the senders. Its pushes go to a service that drops them. */
-export async function startNode() {
+/** Node that all stories of a process share, with the senders. Its pushes go to a service that drops them. `seed` chooses the date. */
+export async function startNode(seed = undefined) {
+  const [pages, lead] = [await mkdtemp(join(tmpdir(), "rookery-pushes-")), leadOf(seed)];
+  const { env } = await NodeClock.create(pages, lead);
   const sink = createServer((_, response) => response.writeHead(201, { connection: "close" }).end());
   await once(sink.listen(0, "127.0.0.1"), "listening");
   const address = `http://127.0.0.1:${sink.address().port}`;
-  const cluster = await start(1, `[push]\nweb_hosts = ["${address}"]`, { url: "", pages: tmpdir(), shards: 2 });
+  const cluster = await start(1, `[push]\nweb_hosts = ["${address}"]`, { url: "", pages, shards: 2, env });
   const nodes = new Nodes(cluster.urls[0]);
   const tokens = {};
   for (const user of [...FRIENDS, STRANGER])
@@ -35,12 +40,12 @@ export async function startNode() {
   const stop = async () => {
     await cluster.stop();
     sink.close();
+    await rm(pages, { recursive: true });
   };
-  return { nodes, tokens, subscription: { endpoint: `${address}/phone`, keys }, stories: 0, stop };
+  return { nodes, tokens, lead, subscription: { endpoint: `${address}/phone`, keys }, stories: 0, stop };
 }
 
 export class World {
-  clock = new Clock();
   agent = new Agent({ keepAlive: true });
   judge = new Judge(this);
   stranger = `u:${STRANGER}`;
@@ -54,6 +59,7 @@ export class World {
   /** `below` returns a seeded number. */
   constructor(node, scripts, platform, below) {
     this.#node = node;
+    this.clock = new Clock(node.lead);
     [this.url] = node.nodes.urls;
     this.subscription = node.subscription;
     this.user = `bob${++node.stories}`;

@@ -40,7 +40,7 @@ function keep(holder, why, { world, user, tab }, convs = world.convsOf(user), is
 }
 
 async function write({ world, device, tab, conv, word, pauses }, sending) {
-  const at = Date.now();
+  const at = world.model.now();
   start(sending);
   if (!pauses) return;
   await world.clock.calm();
@@ -188,7 +188,7 @@ export const ACTIONS = {
     async run({ world, user, tab, conv }) {
       const attempt = { user, conv, before: Infinity };
       world.model.attempts.push(attempt);
-      if (await tab.tries(() => tab.chat.talk(conv).clear(), 2)) attempt.before = Date.now();
+      if (await tab.tries(() => tab.chat.talk(conv).clear(), 2)) attempt.before = world.model.now();
       return `clears ${conv}`;
     },
   },

@@ -1,6 +1,7 @@
 // Clock of all devices in a walk, which can jump ahead, and the record of their running work.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { browserDelay } from "../support/browser-delay.js";
 
 /** Shortest time between two looks at the timers, or at the work. All times are in milliseconds. */
 const TICK = 5;
@@ -10,7 +11,7 @@ const CALM = 25;
 const CALM_WAIT = 10_000;
 
 export class Clock {
-  #ahead = 0;
+  #ahead;
   #timers = new Set();
   #work = new Set();
   #changes = 0;
@@ -21,8 +22,9 @@ export class Clock {
   /** Ends the waits for the running work. */
   #waits = new Set();
 
-  /** `jumped` gets the whole lead and the length of each jump, before any timer fires. */
-  constructor(jumped = undefined) {
+  /** The clock begins with a `lead` over real time. `jumped` gets the whole lead and the length of each jump, before any timer fires. */
+  constructor(lead = 0, jumped = undefined) {
+    this.#ahead = lead;
     this.#jumped = jumped;
   }
 
@@ -30,7 +32,8 @@ export class Clock {
   elapsed = () => performance.now() + this.#ahead;
 
   /** Starts a timer, which ends with its owner. */
-  start(owner, call, ms, repeats) {
+  start(owner, call, delay, repeats) {
+    const ms = browserDelay(delay);
     const timer = { owner, call, ms, repeats, due: this.now() + ms };
     this.#timers.add(timer);
     this.#wakeAt(timer.due);

@@ -20,7 +20,7 @@ export class Model {
   #laterWords = new Set();
   /** Settings and timers that users have chosen before it: `user`, `conv` and `name`. */
   #earlierChoices = [];
-  /** Start of the step of each word. All times are real ones, like those of the node. */
+  /** Start of the step of each word. All times are those of the node's clock. */
   #begunAt = new Map();
   /** Starts of the periods outside the group: `user` and `at`. */
   #removals = [{ user: "cy", at: 0 }];
@@ -43,20 +43,25 @@ export class Model {
   /** Whether the admin has turned on the history for new members. */
   isHistoryOn = false;
 
+  /** `now` returns the time of the node. */
+  constructor(now) {
+    this.now = now;
+  }
+
   /** A step begins, which can write this word. */
   begun(word) {
-    this.#begunAt.set(word, Date.now());
+    this.#begunAt.set(word, this.now());
     if (this.isRestored) this.#laterWords.add(word);
   }
 
   /** The admin begins to remove a user from the group, or the node has done so. */
-  removed(user, at = Date.now()) {
+  removed(user, at = this.now()) {
     this.#removals.push({ user, at });
   }
 
   /** The node has added a user to the group, and the devices have finished their work since. */
   added(user, at) {
-    this.#additions.push({ user, at, settledAt: Date.now() });
+    this.#additions.push({ user, at, settledAt: this.now() });
   }
 
   /** Whether a user can have been outside the group at any time between `from` and `to`. */
@@ -98,7 +103,7 @@ export class Model {
   /** The node goes back to a backup. */
   restored() {
     this.#lostLogs = new Map(this.#logs);
-    this.#restoredAt = Date.now();
+    this.#restoredAt = this.now();
   }
 
   /** The node goes back to a snapshot. */

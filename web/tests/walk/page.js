@@ -14,7 +14,7 @@ export function globalsOf(tab) {
   const { clock } = world;
   const timer =
     (repeats) =>
-    (call, ms = 0, ...given) =>
+    (call, ms, ...given) =>
       tab.startTimer(() => call(...given), ms, repeats);
   const log = (...parts) => world.log(`${device.name}: ${parts.map((part) => part?.stack ?? part).join(" ")}`);
   return {

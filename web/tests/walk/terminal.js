@@ -1,4 +1,4 @@
-// Terminal chat in a walk: the Rust client, as a process with real time.
+// Terminal chat in a walk: the Rust client, as a process with the clock of the node.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -17,13 +17,14 @@ export class Terminal {
   #process;
   #keys;
 
-  constructor(url, user, keys) {
+  constructor(url, user, keys, env) {
     this.user = this.name = user;
     this.#keys = keys;
     const options = { url, user, password: PASSWORD, keys, with: user };
     this.#process = spawn(
       CHAT,
       Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]),
+      { env },
     );
     for (const stream of [this.#process.stdout, this.#process.stderr])
       stream.setEncoding("utf8").on("data", (text) => (this.output += text));

@@ -1,5 +1,5 @@
 // Walk: takes steps with real devices against a real node, lets everything settle, and asks the judge.
-// A seed fixes the steps and the delays of storage and requests. The rest of the timing is real, so a fault can need several runs.
+// A seed fixes the steps, the date, and the delays of storage and requests. The rest of the timing is real, so a fault can need several runs.
 
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -19,7 +19,7 @@ const REPAIR_TIMES = [10, 70, 70, 610, 3_700, 3_700];
 /** Returns all clients that this clone has. */
 export const allClients = async () => ({ present: await libraryOf(), released: await releasedLibrary(), hasTerminal });
 
-/** Returns the `faults`, the `excused` differences, the number of `compared` messages, and the `story`. `seed` chooses the delays. */
+/** Returns the `faults`, the `excused` differences, the number of `compared` messages, and the `story`. `seed` chooses the date and the delays. */
 export async function walk(clients, steps, seed = undefined) {
   const world = new World(seed);
   const { excuses, story } = world;

@@ -10,14 +10,14 @@ import { libraryOf } from "./library.js";
 import { Model } from "./model.js";
 import { allClients, reportOf, walk } from "./walk.js";
 
-test("a period outside the group excuses only the messages that were written before its end", (t) => {
-  t.mock.timers.enable({ apis: ["Date"], now: 10 });
-  const model = new Model();
+test("a period outside the group excuses only the messages that were written before its end", () => {
+  let now = 10;
+  const model = new Model(() => now);
   const excused = (user) => ["early", "late"].filter((word) => model.wasOutsideSince(user, word));
   model.begun("early");
-  t.mock.timers.setTime(20);
+  now = 20;
   model.added("cy", 15);
-  t.mock.timers.setTime(30);
+  now = 30;
   model.begun("late");
   assert.deepEqual([excused("cy"), excused("bob")], [["early"], []]);
   model.removed("cy", 40);

@@ -12,6 +12,7 @@ import { Backups } from "./backups.js";
 import { Clock } from "./clock.js";
 import { Device, PASSWORD } from "./device.js";
 import { Model } from "./model.js";
+import { NodeClock, leadOf } from "./node-clock.js";
 import { countRefusal } from "./refusals.js";
 import { Terminal } from "./terminal.js";
 import { createSubtle } from "./web-crypto.js";
@@ -22,8 +23,6 @@ export const PEOPLE = ["ann", "bob", "cy"];
 export const [RELEASED, RUST, SCRIPT] = ["old", "rust", "script"];
 
 export class World {
-  clock = new Clock();
-  model = new Model();
   backups = new Backups();
   agent = new Agent({ keepAlive: true });
   subtle = createSubtle();
@@ -43,10 +42,14 @@ export class World {
   /** Excuses during the steps. Each look of the judge has its own. */
   excuses = new Excuses();
   #tokens = {};
+  #lead;
 
-  /** `seed` chooses the delays of storage and requests. */
+  /** `seed` chooses the date, and the delays of storage and requests. */
   constructor(seed) {
     this.seed = seed;
+    this.#lead = leadOf(seed);
+    this.clock = new Clock(this.#lead);
+    this.model = new Model(() => Date.now() + this.#lead);
   }
 
   /** `libraries.released` and `hasTerminal` add the other clients. `isOutdated` says that the release is 0.5.0 or before. */
@@ -54,7 +57,8 @@ export class World {
     this.hasOutdated = isOutdated;
     this.loadPresent = present;
     this.folder = await mkdtemp(join(tmpdir(), "rookery-walk-"));
-    this.cluster = await start(1, "", { url: "", pages: this.folder, shards: 2 });
+    const { env } = await NodeClock.create(this.folder, this.#lead);
+    this.cluster = await start(1, "", { url: "", pages: this.folder, shards: 2, env });
     [this.url] = this.cluster.urls;
     this.nodes = new Nodes(this.url);
     this.users = [...PEOPLE, ...(released ? [RELEASED] : []), ...(hasTerminal ? [RUST] : [])];
@@ -62,7 +66,7 @@ export class World {
       this.#tokens[user] = (await this.nodes.call("POST /v1/register", { user, password: PASSWORD })).token;
     const pairs = this.users.flatMap((user) => this.users.flatMap((other) => (other === user ? [] : [[user, other]])));
     await Promise.all(pairs.map(([user, other]) => this.call(user, "PUT /v1/contacts/{user}", { user: other })));
-    if (hasTerminal) this.terminal = new Terminal(this.url, RUST, this.folder);
+    if (hasTerminal) this.terminal = new Terminal(this.url, RUST, this.folder, env);
     for (const user of PEOPLE) new Device(this, user, present);
     if (released) new Device(this, RELEASED, released);
     const tabs = await Promise.all(this.devices.map((device) => device.open()));

@@ -1,6 +1,6 @@
 // Clocks ahead: a preloaded library that advances the wall clock and the monotonic clock of a process.
 //
-// The file in CLOCKS_AHEAD has the lead of both clocks, in milliseconds. `ageing-node.js` writes it.
+// The file in CLOCKS_AHEAD has the lead of both clocks, in milliseconds. `node-clock.js` writes it.
 // The kernel keeps its own time, so each absolute deadline loses the lead on its way there.
 
 #define _GNU_SOURCE
