@@ -83,7 +83,7 @@ export function avatar({ title, id, avatar: image, size, group, glyph }) {
     const large = (size ?? 0) > SMALL;
     if (!known || large || known.at < Date.now() - KEEP_EVERY)
       emit(document.body, "load-avatar", { avatar: image, large, show });
-  } else if (image && /^(https:|data:image\/)/.test(image)) show(image);
+  } else if (image && /^(https:|data:image\/(gif|jpeg|png|webp)[;,])/.test(image)) show(image);
   return picture;
 }
 
