@@ -1,5 +1,6 @@
 //! Stored data: the recorded data directories and archives of earlier releases open whole.
 mod formats;
+mod killed_clusters;
 mod recording;
 mod releases;
 
