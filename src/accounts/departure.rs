@@ -31,7 +31,7 @@ pub struct LeftGroup {
     pub title: String,
     /// Member who has become an admin, or `null`.
     pub new_admin: Option<String>,
-    /// Whether the link of the group was ended.
+    /// Whether the group's link was revoked.
     pub link_ended: bool,
 }
 

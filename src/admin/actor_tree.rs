@@ -47,9 +47,9 @@ pub struct ActorBranch {
     pub kind: String,
     /// Number of running actors.
     pub running: u64,
-    /// Number of failures since the start of the node. A successor starts at once or on demand.
+    /// Number of failures since the node started. A failed actor restarts immediately or on demand.
     pub restarts: u64,
-    /// Actors that these supervise.
+    /// Supervised actors.
     #[schema(no_recursion)]
     pub children: Vec<ActorBranch>,
 }
@@ -61,7 +61,7 @@ pub struct OwnerActors {
     pub shard: u16,
     /// Node that leads the shard, and runs the actors. `null` if it has just failed.
     pub node: Option<String>,
-    /// The actors. Those of an idle mailbox or group have stopped, and are missing.
+    /// Running actors. Idle mailboxes and groups have none.
     pub actors: Vec<ActorView>,
 }
 
@@ -123,7 +123,7 @@ async fn find(
     ask(&cluster, query, FindActors { crash: false }).await
 }
 
-/// Makes the actors of a user or a group fail. Only `rookery dev` and test clusters accept this.
+/// Crashes the actors of a user or a group. Only `rookery dev` and test clusters accept this.
 #[utoipa::path(
     post,
     path = "/admin/actors/crash",
@@ -133,7 +133,7 @@ async fn find(
         ("user" = Option<String>, Query, description = "Name of a user."),
         ("group" = Option<String>, Query, description = "Id of a group, instead of `user`."),
     ),
-    responses((status = 200, description = "The actors that fail.", body = OwnerActors)),
+    responses((status = 200, description = "The crashed actors.", body = OwnerActors)),
     extensions(("x-codes" = json!(["not_found"]))),
 )]
 async fn crash(

@@ -21,10 +21,10 @@ pub(super) struct EventQuery {
     limit: Option<usize>,
 }
 
-/// Returns events from the audit log of this node, the newest first.
+/// Returns events from the audit log of this node, newest first.
 ///
-/// Reads only the present file of the log. One request examines 1 MiB, so a page can be empty
-/// although more follow.
+/// Reads only the current log file. Each request scans 1 MiB, so a page can be empty even if more
+/// follow.
 #[utoipa::path(
     get,
     path = "/admin/audit",
@@ -34,7 +34,7 @@ pub(super) struct EventQuery {
         ("user" = Option<String>, Query, description = "Only events about this user."),
         ("by" = Option<String>, Query, description = "Only events by `user` or `operator`."),
         ("before" = Option<u64>, Query, description = "Value of `next` from the previous page."),
-        ("limit" = Option<usize>, Query, description = "Size of the page, 1 to 500."),
+        ("limit" = Option<usize>, Query, description = "Page size, 1 to 500."),
     ),
     responses((status = 200, description = "One page.", body = EventPage)),
 )]

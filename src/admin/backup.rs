@@ -204,7 +204,7 @@ async fn begin(State(backups): State<Arc<Backups>>) -> Result<Json<BackupView>, 
     }))
 }
 
-/// Takes one step in the reading of a shard.
+/// Performs the next step of reading a shard.
 #[utoipa::path(
     post,
     path = "/admin/backup/shards/{shard}",
@@ -286,7 +286,7 @@ async fn schedule(State(backups): State<Arc<Backups>>) -> Result<Json<BackupSche
     backups.change_schedule(|_, _| {}).await.map(Json)
 }
 
-/// Expects nightly backups from now on, and sets their bucket.
+/// Enables the nightly backup schedule, and sets its bucket.
 #[utoipa::path(
     put,
     path = "/admin/backup/schedule",
@@ -304,13 +304,13 @@ async fn set_schedule(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Expects no nightly backups any more, and forgets their bucket and its key.
+/// Disables the nightly backup schedule, and deletes the stored bucket and key.
 #[utoipa::path(
     delete,
     path = "/admin/backup/schedule",
     operation_id = "end_backup_schedule",
     tag = "backup",
-    responses((status = 204, description = "The schedule has ended.")),
+    responses((status = 204, description = "The schedule is disabled.")),
 )]
 async fn end_schedule(State(backups): State<Arc<Backups>>) -> Result<StatusCode, Problem> {
     backups.change_schedule(|schedule, _| schedule.set(None, None)).await?;

@@ -41,7 +41,7 @@ pub struct BackupSchedule {
     pub paused: bool,
     /// Last complete nightly backup.
     pub last: Option<BackupRun>,
-    /// Failed backups that no later one has made up for, the newest first.
+    /// Failed backups without a later success, newest first.
     pub failures: Vec<BackupRun>,
     /// Id of the last restore that a node has reported.
     restore: Option<String>,
@@ -59,9 +59,9 @@ pub struct NewBackupSchedule {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct BackupRun {
-    /// End, in milliseconds since the Unix epoch. The node sets it.
+    /// End time, in milliseconds since the Unix epoch. Set by the node.
     pub at: u64,
-    /// Name of the node that has got the result. The node sets it.
+    /// Name of the node that received the result. Set by the node.
     pub node: String,
     /// Whether the backup had the destination of the schedule.
     pub scheduled: bool,
@@ -85,7 +85,7 @@ pub struct BackupStatus {
     pub bucket: Option<String>,
     /// Whether a restore has suspended the use of the bucket.
     pub paused: bool,
-    /// Failed backup that no later one has made up for.
+    /// Failed backup without a later success.
     pub failure: Option<BackupRun>,
     /// Reason why the last nightly backup has not deleted the old ones.
     pub cleanup_error: Option<String>,

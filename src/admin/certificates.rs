@@ -10,7 +10,7 @@ use super::view::{ClusterView, MissingView, NodeView, Part};
 pub struct CertificateView {
     /// Domain name.
     pub name: String,
-    /// End of the certificate in use, in milliseconds since the Unix epoch. `None` without one.
+    /// Expiry of the current certificate, in milliseconds since the Unix epoch. `None` without one.
     pub end: Option<u64>,
     /// Time of the next order, in the same unit. `None` during an order, and if unknown.
     pub next_order: Option<u64>,

@@ -88,8 +88,7 @@ pub(super) async fn list_files(
 
 /// Deletes one page of a deleted account's files.
 ///
-/// Returns that page, in which finished files have the `state` `deleted`. Without `all=true`, only
-/// finishes the files that are `deleting`.
+/// Returns the page, with the `state` `deleted` for each finished file.
 #[utoipa::path(
     delete,
     path = "/admin/users/{user}/files",
@@ -100,7 +99,7 @@ pub(super) async fn list_files(
         ("from" = Option<u16>, Query, description = "Value of `next` from the previous page."),
         (
             "all" = Option<bool>, Query,
-            description = "Without it, only begun deletions are finished.",
+            description = "Deletes all of the user's own files. Otherwise only finishes those that are `deleting`.",
         ),
     ),
     responses((status = 200, description = "The page afterwards.", body = UserFiles)),

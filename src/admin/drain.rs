@@ -36,7 +36,7 @@ pub fn drain_routes<O: StatusSource + 'static, D: Drain + 'static>(
     Router::new().route("/admin/drain", post(begin).delete(undo)).with_state(node)
 }
 
-/// Moves leaderships and clients from this node to the others.
+/// Drains this node: moves its shard leaderships and clients to the others.
 #[utoipa::path(
     post,
     path = "/admin/drain",
@@ -44,7 +44,7 @@ pub fn drain_routes<O: StatusSource + 'static, D: Drain + 'static>(
     tag = "cluster",
     params((
         "anyway" = Option<String>, Query,
-        description = "Also drains a node that the cluster needs. Takes no value.",
+        description = "Drains the node even if the cluster needs it. Takes no value.",
     )),
     responses((status = 202, description = "The drain has begun.")),
     extensions(("x-codes" = json!(["conflict"]))),

@@ -16,7 +16,7 @@ use crate::audit;
 /// Maximum number of pages of the sender's conversations that are searched for the recipient.
 const PAGES_MAX: usize = 5;
 
-/// Way of a message, as the mailbox of one user knows it.
+/// Delivery trace of a message, from the mailbox of one user.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Explanation {
     /// Conversation, from the point of view of the user.
@@ -33,8 +33,8 @@ pub struct Explanation {
     pub n: u64,
     /// Devices of the user.
     pub devices: Vec<Reached>,
-    /// Marks that the sender has got. Omitted in groups, for the user's own messages, and if the
-    /// conversation is far down in the sender's list.
+    /// Receipts that the sender has received. Omitted in groups, for the user's own messages, and
+    /// if the conversation is far down in the sender's list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<SenderKnows>,
 }
@@ -54,7 +54,7 @@ pub struct Reached {
     pub connected: bool,
 }
 
-/// Marks of a message that its sender has got.
+/// Receipts that the sender of a message has received.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct SenderKnows {
     /// Whether the log of the sender has the copy for the sender's other devices.
@@ -65,7 +65,7 @@ pub struct SenderKnows {
     pub read: bool,
 }
 
-/// Returns the way of a message, without its content.
+/// Traces the delivery of a message, without its content.
 #[utoipa::path(
     get,
     path = "/admin/users/{user}/messages/{mid}",
@@ -75,7 +75,7 @@ pub struct SenderKnows {
         ("user" = String, Path, description = "Name of the user."),
         ("mid" = String, Path, description = "Id of the message."),
     ),
-    responses((status = 200, description = "The way.", body = Explanation)),
+    responses((status = 200, description = "The trace.", body = Explanation)),
     extensions(("x-codes" = json!(["not_found", "gone"]))),
 )]
 pub(super) async fn explain(

@@ -167,7 +167,7 @@ pub(super) async fn remove(
     change(&api, &group, user, Call::Expel).await
 }
 
-/// Removes all members, and ends the link.
+/// Closes a group: removes all members and revokes its link.
 #[utoipa::path(
     delete,
     path = "/admin/groups/{group}",

@@ -182,13 +182,13 @@ async fn set(State(heartbeat): State<Arc<Heartbeat>>, body: Bytes) -> Result<Sta
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Ends the heartbeat.
+/// Disables the heartbeat.
 #[utoipa::path(
     delete,
     path = "/admin/heartbeat",
     operation_id = "end_heartbeat",
     tag = "cluster",
-    responses((status = 204, description = "The URL is forgotten.")),
+    responses((status = 204, description = "The URL is deleted.")),
 )]
 async fn end(State(heartbeat): State<Arc<Heartbeat>>) -> Result<StatusCode, Problem> {
     heartbeat.change(|settings| settings.set(None)).await?;

@@ -216,12 +216,11 @@ pub(crate) fn calls() -> utoipa::openapi::OpenApi {
     ClusterCalls::openapi().merge_from(account_calls().into_openapi())
 }
 
-/// Returns nodes, shards and problems, as this node knows them.
+/// Returns nodes, shards and problems, as seen by this node.
 ///
-/// `rookery status` shows this answer as a table. Nodes have selected metrics and the verdict
-/// `unfit`, and shards have their leaders and replicas. `missing` has the reasons why the cluster
-/// is incomplete, and `losses` the effect of the loss of each machine. The answer waits up to a
-/// second for shards that change their leader.
+/// `rookery status` shows this response as a table. `missing` explains why the cluster is
+/// incomplete, and `losses` what the loss of each machine would cause. Waits up to a second for
+/// leader elections.
 #[utoipa::path(
     get,
     path = "/admin/cluster",
@@ -246,7 +245,7 @@ async fn cluster(State(admin): State<Arc<Admin>>) -> Json<ClusterView> {
         ("user" = Option<String>, Query, description = "Name of a user."),
         ("group" = Option<String>, Query, description = "Id of a group, instead of `user`."),
     ),
-    responses((status = 200, description = "The place.", body = WhereView)),
+    responses((status = 200, description = "The placement.", body = WhereView)),
 )]
 async fn whereabouts(
     State(admin): State<Arc<Admin>>,

@@ -55,11 +55,11 @@ const FEATURES: [(u8, &[&str]); 5] = [
     ),
 ];
 
-/// Level that waits.
+/// Pending level.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct NextLevelView {
-    /// Features that need a higher level than the present one.
+    /// Features that need a higher level than the current one.
     pub features: Vec<String>,
     /// Whether the level waits for a week, or for `rookery upgrade --finish`.
     pub is_held: bool,
@@ -205,13 +205,13 @@ impl NextLevel {
 
 type Shared = (Arc<NextLevel>, Arc<dyn StatusSource>);
 
-/// Begins the week again for which a server of `rookery setup` holds a new level back.
+/// Restarts the week for which a server installed with `rookery setup` delays a new level.
 #[utoipa::path(
     post,
     path = "/admin/level/wait",
     operation_id = "restart_level_wait",
     tag = "cluster",
-    responses((status = 204, description = "The week begins anew, or no level waits.")),
+    responses((status = 204, description = "The week has restarted, or no level is pending.")),
 )]
 async fn restart(State((watch, observed)): State<Shared>) -> Result<StatusCode, Problem> {
     if let Some(LevelView { current: register::LEVEL.., next: Some(next), .. }) =
@@ -222,7 +222,7 @@ async fn restart(State((watch, observed)): State<Shared>) -> Result<StatusCode, 
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Lets the cluster rise to the new level now. The earlier version then refuses the data.
+/// Activates the pending level now. The previous version then refuses the data.
 ///
 /// Fails with 409 `conflict` while a node is down, or does not allow the level.
 #[utoipa::path(
@@ -230,7 +230,7 @@ async fn restart(State((watch, observed)): State<Shared>) -> Result<StatusCode, 
     path = "/admin/level/wait",
     operation_id = "end_level_wait",
     tag = "cluster",
-    responses((status = 204, description = "The shards rise within seconds, or no level waits.")),
+    responses((status = 204, description = "The shards activate the level within seconds, or no level is pending.")),
 )]
 async fn finish(State((watch, observed)): State<Shared>) -> Result<StatusCode, Problem> {
     if let Some(LevelView { next: Some(next), waits_for, .. }) = observed.cluster().level {

@@ -80,7 +80,7 @@ async fn list(State(nodes): State<Arc<Nodes>>) -> Json<NodesView> {
     Json(view)
 }
 
-/// Returns the effects of a change of the nodes, without making it.
+/// Previews a membership change without applying it.
 #[utoipa::path(
     post,
     path = "/admin/nodes/plan",
@@ -96,9 +96,9 @@ async fn plan(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanV
 
 /// Adds, removes or renames nodes, or moves shards.
 ///
-/// The body has `add` and `remove` (lists of names), or `rename` (old and new name), or `copies`,
-/// or `rebalance` (`true`). `version` from the plan makes the change conditional. So does `lost`,
-/// with the names of the plan's `nodes` in that `state`.
+/// Takes `add` and `remove` (lists of names), `rename` (old and new name), `copies`, or `rebalance`
+/// (`true`). To make the change conditional, pass the plan's `version`, and in `lost` the names of
+/// its lost nodes.
 #[utoipa::path(
     post,
     path = "/admin/nodes",

@@ -38,7 +38,7 @@ pub struct MemberView {
     /// Zone in the cluster map, or that of a waiting node. Omitted if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
-    /// Part of the node in the cluster.
+    /// Membership state of the node.
     pub state: MemberState,
     /// Whether the node is reachable.
     pub up: bool,
@@ -63,7 +63,7 @@ pub struct MemberView {
     pub free_bytes: Option<u64>,
 }
 
-/// Part of a node in the cluster.
+/// Membership state of a node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberState {
@@ -88,7 +88,7 @@ pub struct NodesChange {
     pub add: Vec<String>,
     /// Names of nodes to remove.
     pub remove: Vec<String>,
-    /// Present and new name of a node.
+    /// Current and new name of a node.
     pub rename: Option<(String, String)>,
     /// New number of replicas of each shard.
     pub copies: Option<u16>,
@@ -101,7 +101,7 @@ pub struct NodesChange {
     pub lost: Option<Vec<String>>,
 }
 
-/// Answer of `POST /admin/nodes` and `POST /admin/nodes/plan`.
+/// Response to `POST /admin/nodes` and `POST /admin/nodes/plan`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PlanView {
     /// Version of the map for which the plan was made.
@@ -120,7 +120,7 @@ pub struct PlanView {
     pub seconds: u64,
     /// Number of shards that lack a replica until the change ends, because its node is down.
     pub shards_short: usize,
-    /// Number of further nodes that may fail during the change.
+    /// Number of additional nodes that may fail during the change.
     pub survives_meanwhile: usize,
     /// Number of nodes that may fail after the change.
     pub survives: usize,

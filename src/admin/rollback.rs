@@ -62,12 +62,12 @@ struct Record {
 /// Body of `POST /admin/renewal`.
 #[derive(Deserialize, ToSchema)]
 struct RenewalRequest {
-    /// `cursor` of the previous answer. Missing in the first request.
+    /// `cursor` of the previous response. Missing in the first request.
     #[schema(value_type = Option<String>, nullable = false)]
     cursor: Option<UserId>,
 }
 
-/// Answer of `POST /admin/renewal`.
+/// Response to `POST /admin/renewal`.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct RenewalView {
@@ -162,10 +162,12 @@ impl Rollback {
     }
 }
 
-/// Renews the next mailboxes after a rollback, as a restore does.
+/// Renews the next batch of mailboxes after a rollback, as a restore does.
 ///
-/// Repeat the request until the answer has no `cursor`; that ends the warning. Devices then load their logs
-/// again, and links for invitations, resets and bots end. Fails with 409 `conflict` below level 5.
+/// Call again until the response has no `cursor`, which clears the warning. Devices then reload
+/// their logs, and invitation, reset and bot links are revoked.
+///
+/// Fails with 409 `conflict` below level 5.
 #[utoipa::path(
     post,
     path = "/admin/renewal",

@@ -32,7 +32,7 @@ pub struct ScrubView {
 pub struct NodeScrubView {
     /// Name of the node.
     pub name: String,
-    /// Number of the newest request that the node has taken up.
+    /// Number of the newest request that the node has started.
     pub request: u64,
     /// Shard that the node is reading. `None` between two passes.
     pub shard: Option<u16>,
@@ -57,7 +57,7 @@ pub(crate) fn routes(router: Router) -> Routes {
     Routes::new().route("/admin/verify", get(show).post(begin)).with_state(router)
 }
 
-/// Makes all nodes read their stored state at full speed.
+/// Starts a full-speed scrub of the stored state on all nodes.
 #[utoipa::path(
     post,
     path = "/admin/verify",
@@ -65,7 +65,7 @@ pub(crate) fn routes(router: Router) -> Routes {
     tag = "cluster",
     params((
         "retry" = Option<String>, Query,
-        description = "Also starts the shards that a poison entry has stopped. Takes no value.",
+        description = "Also restarts the shards that a poison entry has stopped. Takes no value.",
     )),
     responses((status = 200, description = "The scrub is requested.", body = ScrubRequest)),
 )]

@@ -23,12 +23,12 @@ const LARGEST: usize = 5;
 /// Time for the search of these users.
 const SEARCH_FOR: Duration = Duration::from_secs(2);
 
-/// Answer of `GET /admin/usage`.
+/// Response to `GET /admin/usage`.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct UsageView {
     /// Number of open reports.
     pub open_reports: usize,
-    /// Users with the most files, the largest first.
+    /// Users with the most files, largest first.
     pub largest: Vec<UserUsage>,
     /// Whether all users were compared. The search ends after two seconds.
     pub complete: bool,

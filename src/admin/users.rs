@@ -54,7 +54,7 @@ pub struct Account {
     pub mail: Option<String>,
     /// Whether the account can be used.
     pub state: AccountState,
-    /// Way in which the user logs in.
+    /// Login method of the user.
     pub login: LoginBy,
     /// Owner and access of a bot. Omitted for a person.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -67,7 +67,7 @@ pub struct Account {
     /// User whose invitation has created the account. Empty for an operator, omitted if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub invited_by: Option<String>,
-    /// Whether an operator has taken the right to invite. Omitted for `false`.
+    /// Whether an operator has revoked the permission to invite. Omitted for `false`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_not_invite: bool,
     /// Time at which a closed account is erased, unless its user logs in before. In milliseconds
@@ -98,7 +98,7 @@ pub struct AccountBot {
 pub struct AccountDevice {
     /// Name of the device.
     pub device: String,
-    /// Name of the device for people. Omitted if it has none.
+    /// Display name of the device. Omitted if it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
     /// Time of its last activity, in milliseconds since the Unix epoch.
@@ -119,7 +119,7 @@ pub enum AccountState {
     Deleted,
 }
 
-/// Way in which a user logs in.
+/// Login method of a user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LoginBy {
@@ -185,7 +185,7 @@ struct NewMail<'a> {
     params(
         ("q" = Option<String>, Query, description = "Words of a name or a mail address."),
         ("after" = Option<String>, Query, description = "Value of `next` from the previous page."),
-        ("limit" = Option<usize>, Query, description = "Size of the page, 1 to 500."),
+        ("limit" = Option<usize>, Query, description = "Page size, 1 to 500."),
     ),
     responses((status = 200, description = "One page.", body = AccountList)),
 )]
@@ -419,7 +419,7 @@ pub(super) async fn lock(
     revoke(&api, &user, Revocation::Lock).await
 }
 
-/// Permits logins again.
+/// Unlocks an account.
 #[utoipa::path(
     post,
     path = "/admin/users/{user}/unlock",

@@ -31,7 +31,7 @@ pub struct ClusterView {
     /// Level of the stored data. Omitted by earlier versions and while it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub level: Option<LevelView>,
-    /// Features and time of the level that waits. Omitted if none does.
+    /// Features and activation time of the pending level. Omitted if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_level: Option<NextLevelView>,
     /// Settings that differ between the answering node and others, nodes that it refuses or awaits, and
@@ -41,7 +41,7 @@ pub struct ClusterView {
     /// Bad links between running nodes, anywhere in the cluster. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bad_links: Vec<BadLinkView>,
-    /// Reasons why the cluster is incomplete, the most severe first. Omitted if it is complete.
+    /// Reasons why the cluster is incomplete, most severe first. Omitted if it is complete.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<MissingView>,
     /// Stored photos and other files. Omitted while the node starts.
@@ -65,7 +65,7 @@ pub struct ClusterView {
     /// Effect of the loss of each machine. Omitted by earlier versions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<LossView>,
-    /// Dangers that do not make the cluster incomplete. Omitted if there are none.
+    /// Risks that do not make the cluster incomplete. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<MissingView>,
     /// Advice that causes no alert, and does not stop the heartbeat. Omitted if there is none.
@@ -106,7 +106,7 @@ pub struct FilesView {
     pub short: u64,
     /// Number of files that only one node has, although others should have them, too.
     pub single_copies: u64,
-    /// Number of files that only nodes without an answer can have.
+    /// Number of files that only nodes without a response can have.
     pub unreachable: u64,
     /// Number of files without a copy on any node.
     pub lost: u64,
@@ -167,7 +167,7 @@ pub enum Part {
 pub struct LevelView {
     /// Lowest level of the replicas on the answering node.
     pub current: u8,
-    /// Next level that the program of the answering node knows. Omitted if there is none.
+    /// Next level that the binary of the answering node knows. Omitted if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<u8>,
     /// Names of the nodes that delay the next level: they are down or do not allow it.
@@ -252,7 +252,7 @@ pub struct UnfitView {
     pub peer: Option<String>,
     /// Whether the cause has ended, and the node waits out its probation.
     pub recovering: bool,
-    /// Whether the node hands over its shard leaderships.
+    /// Whether the node transfers its shard leaderships.
     pub yields_shards: bool,
     /// Whether the node sends its clients to other nodes.
     pub yields_clients: bool,
@@ -328,7 +328,7 @@ pub enum WhereQuery {
     Group(GroupId),
 }
 
-/// Place of a user or a group.
+/// Placement of a user or a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WhereView {
     /// Number of the shard that stores the user or group.

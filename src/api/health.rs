@@ -71,7 +71,7 @@ pub fn while_starting(started: watch::Receiver<Option<Router>>) -> Router {
     routes(Arc::new(|| Err(STARTING.to_owned()))).layer(from_fn(request_context)).fallback(wait)
 }
 
-/// Liveness check: answers while the process runs.
+/// Liveness check: succeeds while the process is running.
 #[utoipa::path(
     get,
     path = "/healthz",
@@ -86,9 +86,9 @@ async fn healthz() -> Json<HealthResponse> {
 
 /// Readiness check: whether load balancers should send clients to this node.
 ///
-/// A node is ready when its replicas have caught up once since the start. Later it becomes unready
-/// only if it is stopping, cannot reach the other nodes, or is unfit and sends its clients away.
-/// Then the answer is 503 `unavailable`, and `detail` has the reason: check again after a second.
+/// A node becomes ready once its replicas have caught up. It is unready (503 `unavailable`, with
+/// the reason in `detail`) while it is stopping, cannot reach the other nodes, or is unfit and
+/// redirects its clients. Check again after a second.
 #[utoipa::path(
     get,
     path = "/readyz",

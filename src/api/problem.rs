@@ -134,40 +134,38 @@ impl Problem {
 #[derive(Serialize, ToSchema)]
 #[schema(as = Problem)]
 pub(crate) struct Body<'a> {
-    /// Always `about:blank`. `code` has the type of the error.
+    /// Always `about:blank`. See `code` for the error type.
     r#type: &'static str,
-    /// HTTP status in words, such as `Not Found`.
+    /// HTTP reason phrase, such as `Not Found`.
     title: &'static str,
     /// HTTP status.
     #[schema(minimum = 400, maximum = 599)]
     status: u16,
-    /// Cause and remedy in English, for developers and logs. The text may change; programs use
-    /// `code`.
+    /// Cause and remedy in English, for developers. The wording may change.
     detail: &'a str,
     /// Machine-readable reason.
     #[schema(value_type = Code)]
     code: &'static str,
     /// Whether the same request can succeed later.
     retry: bool,
-    /// Time to wait before a retry, in milliseconds. Missing if no time is known.
+    /// Delay before a retry, in milliseconds, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     retry_after_ms: Option<u64>,
-    /// Name of the wrong field, parameter or header. Missing if the error concerns none.
+    /// Name of the invalid field, parameter or header, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     field: Option<&'static str>,
-    /// Reason for which a link or a passkey was refused: `unknown`, `used`, `expired`, `reserved` or
-    /// `invalid`. Spare keys and backups also have `spares`, `sign_in`, `disabled` and `missing`.
-    /// Missing in other errors.
+    /// Why a link or passkey was refused: `unknown`, `used`, `expired`, `reserved` or `invalid`.
+    /// For spare keys and backups also `spares`, `sign_in`, `disabled` or `missing`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     reason: Option<&'static str>,
-    /// Name of the limit that was reached, such as `stored_bytes`. Missing in other errors.
+    /// Name of the exceeded limit, such as `stored_bytes`, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     limit: Option<&'static str>,
-    /// Id of the request in the server's log, the same as in the header `X-Request-Id`.
+    /// Id of the request in the server's log, as in the `X-Request-Id` header.
     // The middleware `request_context` adds the request id.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

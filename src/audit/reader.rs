@@ -30,7 +30,7 @@ pub struct Filter {
 pub struct EventPage {
     /// Whether the node writes an audit log.
     enabled: bool,
-    /// Events, the newest first.
+    /// Events, newest first.
     events: Vec<Value>,
     /// Value of `before` for the next page. Omitted on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -25,7 +25,7 @@ pub(crate) struct Options {
     /// Show the actor of the group with this id.
     #[arg(long)]
     group: Option<String>,
-    /// Make these actors fail. Only `rookery dev` and test clusters accept this.
+    /// Crash these actors. Only `rookery dev` and test clusters accept this.
     #[arg(long, requires = "owner")]
     crash: bool,
     /// Print the answer as JSON.

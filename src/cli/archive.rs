@@ -30,8 +30,8 @@ pub(crate) struct Options {
     /// damaged. The data directories keep the damaged bytes.
     #[arg(long)]
     incomplete: bool,
-    /// Like --incomplete, and even if no given directory has some shards. Their accounts and groups
-    /// are then lost, and anybody can register the names.
+    /// Like --incomplete, and even if some shards are in none of the directories. Their accounts
+    /// and groups are then lost, and anybody can register the names.
     #[arg(long)]
     without_shards: bool,
     /// Print the result as JSON.

@@ -47,8 +47,8 @@ const AGAIN_AFTER: Duration = Duration::from_secs(3_600);
 /// Arguments of `rookery backup`.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Directory or bucket for all backups of this cluster, such as s3://BUCKET/FOLDER. Use the same
-    /// one each time [default: the place of `rookery setup --backup-to`, or else
+    /// Directory or bucket for all backups of this cluster, such as s3://BUCKET/FOLDER. Use the
+    /// same one each time [default: the destination of `rookery setup --backup-to`, or else
     /// /var/backups/rookery for a service, and `backups` beside any other configuration].
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
@@ -59,17 +59,19 @@ pub(crate) struct Options {
     /// DIR: read the new backup back, and copy damaged files again.
     #[arg(long, value_name = "DIR", num_args = 0..=1)]
     verify: Option<Option<PathBuf>>,
-    /// Make the backup that `rookery status` watches. The place of `rookery setup --backup-to` replaces
-    /// --to. One machine writes to a bucket each night. A backup to a directory is read back.
+    /// Run the scheduled backup that `rookery status` monitors. The destination of
+    /// `rookery setup --backup-to` overrides --to. Only one machine writes to a bucket each night.
+    /// A backup to a directory is read back.
     #[arg(long)]
     nightly: bool,
-    /// Keep running, and make the nightly backup each day at 04:00 UTC. Ends if no node answers.
+    /// Keep running, and make the nightly backup each day at 04:00 UTC. Exits if no node responds.
     #[arg(long)]
     every_night: bool,
-    /// Expect no nightly backups any more, and forget their bucket and its key. Deletes no backup.
+    /// Disable the nightly backup schedule, and delete the stored bucket and key. Deletes no
+    /// backup.
     #[arg(long, conflicts_with_all = ["to", "keep", "verify", "nightly", "every_night"])]
     off: bool,
-    /// Maximum speed in MiB a second, so that the chat stays quick.
+    /// Maximum speed in MiB per second, to keep the chat responsive.
     #[arg(long, value_name = "MIB", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     speed: u32,
     /// Print the result as JSON.

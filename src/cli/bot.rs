@@ -33,7 +33,7 @@ enum BotCommand {
         /// User name of the bot. The name cannot be changed later.
         #[arg(value_name = "NAME", value_parser = typed_user)]
         user: String,
-        /// Person who is responsible. The bot is locked and deleted with this account.
+        /// Owner of the bot. Locking or deleting this account also locks or deletes the bot.
         #[arg(long, value_name = "USER", value_parser = typed_user)]
         owner: String,
         /// Display name.
@@ -47,9 +47,9 @@ enum BotCommand {
         #[arg(long, value_name = "TITLE")]
         group: Vec<String>,
     },
-    /// Print a new link for a bot, and end the previous one.
+    /// Print a new link for a bot, and revoke the previous one.
     ///
-    /// The use of the link ends the present key of the bot, and all its logins.
+    /// Redeeming the link revokes the bot's current key and all its logins.
     #[command(after_help = "Example: rookery bot link backups")]
     Link {
         /// User name of the bot.

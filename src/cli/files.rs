@@ -35,11 +35,11 @@ enum Command {
     Block {
         /// Id or address of the file.
         id: String,
-        /// Block without a question.
+        /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
     },
-    /// List the ids of the files that have no copy on any node, or bring them back from a backup.
+    /// List the ids of the files that have no copy on any node, or restore them from a backup.
     ///
     /// `rookery status` reports such files until they expire. If an old disk or a copy of a folder
     /// `media` has them, stop one node, add that content to its own folder `media`, and start it.
@@ -47,8 +47,8 @@ enum Command {
         rookery files lost --config cluster.toml\n  \
         rookery files lost --from /var/backups/rookery --config cluster.toml")]
     Lost {
-        /// Bring the files back from the backups in this directory or bucket, or from an archive.
-        /// Deleted, expired and blocked files stay away. Exits with 1 if a file remains lost.
+        /// Restore the files from the backups in this directory or bucket, or from an archive.
+        /// Skips deleted, expired and blocked files. Exits with 1 if a file remains lost.
         #[arg(long, value_name = "BACKUP", conflicts_with = "forget")]
         from: Option<PathBuf>,
         /// Accept the loss: `rookery status` and the metrics leave these files out. Deletes nothing.

@@ -130,9 +130,9 @@ enum Command {
     Dev(Dev),
     /// Set up this machine as a chat server: configuration, certificate, service and backup.
     ///
-    /// First checks the name, the ports, the clock and the disk. Ends with a link by which people
-    /// join. Can be repeated, and never overwrites secrets. With this command you accept the terms of
-    /// the certificate authority, by default Let's Encrypt.
+    /// First checks the domain, the ports, the clock and the disk. Prints an invitation link at the
+    /// end. Safe to run again: it never overwrites secrets. With this command you accept the terms
+    /// of the certificate authority, by default Let's Encrypt.
     #[command(after_help = "Examples:\n  \
         rookery setup chat.example.org\n  \
         rookery setup chat.example.org --behind-proxy\n  \
@@ -141,17 +141,17 @@ enum Command {
         rookery setup --backup-to 's3://chat/backups?endpoint=https://s3.example.org'\n  \
         rookery setup --restore 's3://chat/backups?endpoint=https://s3.example.org'")]
     Setup(Box<setup::Options>),
-    /// Try a server as its users reach it: page, socket, upload, client's address and relay.
+    /// Test a server from the outside: page, socket, upload, client address and relay.
     ///
     /// Needs no account and no configuration, and stores nothing. Run it on a machine in another
     /// network to include your firewall and router. Exits with 1 if a test fails.
     #[command(after_help = "Example: rookery probe chat.example.org")]
     Probe(probe::Options),
-    /// Give the node of this machine a new version, or the earlier one again.
+    /// Upgrade the node on this machine, or roll it back.
     ///
-    /// Checks the configuration with the new program, backs up, waits until the node can stop, swaps
-    /// the program, and restarts the node. Swaps back if the node does not get ready. Run it as root,
-    /// on one machine after the other.
+    /// Checks the configuration with the new binary, makes a backup, waits until the node can stop
+    /// safely, replaces the binary, and restarts the node. Rolls back if the node does not become
+    /// ready. Run it as root, on one machine at a time.
     #[command(after_help = "Examples:\n  \
         rookery upgrade rookery_0.5.0_amd64.deb\n  \
         ./rookery upgrade ./rookery\n  \
@@ -180,7 +180,7 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Replace the published secrets of the example in a configuration file by random ones.
+    /// Replace the example's published secrets in a configuration file with random ones.
     ///
     /// Run it once, and copy the file to all machines. Other secrets and comments stay. For a cluster
     /// with data, first read docs/operate/upgrade.md.
@@ -192,20 +192,20 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Put back data that a node has set aside as damaged.
+    /// Restore data that a node has set aside as damaged.
     ///
-    /// Lists the data that was set aside, with dates and sizes, and puts the newest back.
-    /// The node must be stopped. Nothing is deleted: the present data is set aside instead.
+    /// Lists the data that was set aside, with dates and sizes, and restores the newest. The node
+    /// must be stopped. Nothing is deleted: the current data is set aside instead.
     #[command(
         after_help = "Example: rookery restore-data --config cluster.toml --name a",
         verbatim_doc_comment
     )]
     RestoreData(RestoreData),
-    /// Save a running cluster: all messages, files and the configuration.
+    /// Back up a running cluster: all messages, files and the configuration.
     ///
-    /// The chat goes on meanwhile. Only new files are copied. Exits with 0 only if the backup is
-    /// complete. Without --config, set --url and the environment variable ROOKERY_ADMIN_TOKEN.
-    /// A bucket needs ROOKERY_BUCKET_KEY_ID, ROOKERY_BUCKET_SECRET and ROOKERY_BACKUP_KEY, unless it
+    /// The chat stays available. Only new files are copied. Exits with 0 only if the backup is
+    /// complete. Without --config, set --url and the environment variable ROOKERY_ADMIN_TOKEN. A
+    /// bucket needs ROOKERY_BUCKET_KEY_ID, ROOKERY_BUCKET_SECRET and ROOKERY_BACKUP_KEY, unless it
     /// is that of `rookery setup --backup-to`.
     #[command(after_help = "Examples:\n  \
         rookery backup\n  \
@@ -219,23 +219,23 @@ enum Command {
     /// first: SIGTERM is enough. For a running cluster, use `backup`.
     #[command(after_help = "Example: rookery archive --data /mnt/a --data /mnt/b --to archive")]
     Archive(archive::Options),
-    /// Write the data directories of nodes from a backup or an archive.
+    /// Restore the data directories of nodes from a backup or an archive.
     ///
-    /// Run it on each machine, with the same backup. The configuration can have another number of
-    /// nodes. Everything after the backup is undone on the nodes; devices keep their messages. After
-    /// an interruption, repeat the command.
+    /// Run it on each machine, with the same backup. The configuration can have a different number
+    /// of nodes. Everything after the backup is undone on the nodes; devices keep their messages.
+    /// After an interruption, run the command again.
     #[command(
         after_help = "Example: rookery restore /var/backups/rookery --config cluster.toml --name a"
     )]
     Restore(restore::Options),
-    /// Renew all mailboxes after the data has gone back to a snapshot or an image of the disk.
+    /// Renew all mailboxes after a rollback to a snapshot or a disk image.
     ///
-    /// Devices keep their messages, and load their chats again. Links for invitations, resets and
-    /// bots end, because they may have been used or revoked since the snapshot. The chat stays
-    /// available. After an interruption, repeat the command.
+    /// Devices keep their messages, and reload their chats. Invitation, reset and bot links are
+    /// revoked, because they may have been used or revoked since the snapshot. The chat stays
+    /// available. After an interruption, run the command again.
     #[command(after_help = "Example: rookery renew --config cluster.toml")]
     Renew(renew::Options),
-    /// Show the nodes and shards of a running cluster, and which losses it survives.
+    /// Show the nodes and shards of a running cluster, and which failures it survives.
     ///
     /// Exits with 1 if no node answers, if a shard lacks its leader or a replica, if a file lacks a
     /// copy, if a node is unfit or damaged, if a link is bad, if settings differ between the nodes,
@@ -245,16 +245,16 @@ enum Command {
         rookery status --watch --config cluster.toml\n  \
         rookery status --safe-to-stop b --config cluster.toml && ssh b systemctl restart rookery@b")]
     Status(Status),
-    /// Read the stored state and the files on all nodes now, and repair damage from other copies.
+    /// Scrub the stored state and the files on all nodes now, and repair damage from other copies.
     ///
-    /// The chat stays available. Each node also does this by itself, slowly: the state about once a
-    /// week, the files once a month. Exits with 1 if damage remains, if a file is lost, or if a node
-    /// is down. After Ctrl-C, the nodes continue.
+    /// The chat stays available. Each node also does this in the background: the state about once a
+    /// week, the files once a month. Exits with 1 if damage remains, if a file is lost, or if a
+    /// node is down. After Ctrl-C, the nodes continue.
     #[command(after_help = "Example: rookery verify --config cluster.toml")]
     Verify(verify::Options),
     /// Move clients and shard leaderships away from a node, before you stop it.
     ///
-    /// The node keeps its data and stays in the cluster. The command ends when the node is empty.
+    /// The node keeps its data and stays in the cluster. The command exits when the node is empty.
     /// Refused if shards would then lose their majority, or files their last copy. SIGTERM drains a
     /// node before it stops.
     #[command(after_help = "Examples:\n  \
@@ -263,9 +263,9 @@ enum Command {
     Drain(drain::Options),
     /// List the nodes of a running cluster, or add, remove, replace and rename them.
     ///
-    /// Each change prints its plan first, and asks for confirmation. The cluster serves its users
-    /// meanwhile. Exits with 2 if a plan is refused, and with 1 if it may succeed later. Without
-    /// --config, set --url and the environment variable ROOKERY_ADMIN_TOKEN.
+    /// Each change prints its plan first, and asks for confirmation. The chat stays available.
+    /// Exits with 2 if a plan is refused, and with 1 if it may succeed later. Without --config, set
+    /// --url and the environment variable ROOKERY_ADMIN_TOKEN.
     #[command(after_help = "Examples:\n  \
         rookery nodes --config cluster.toml\n  \
         rookery nodes add d e --config cluster.toml --dry-run")]
@@ -273,10 +273,10 @@ enum Command {
     /// Block a file, or show and restore the files that a running cluster has lost.
     #[command(after_help = "Example: rookery files lost --config cluster.toml")]
     Files(files::Options),
-    /// Show the way of one message: when it was accepted, and which devices have it.
+    /// Trace one message: when it was accepted, and which devices have it.
     ///
-    /// Shows no content. The id of a message is in the answer to its sender, in each event with the
-    /// message, and in the menu of the message in the web chat.
+    /// Shows no content. The message id is in the reply to the sender, in each event about the
+    /// message, and in the message's menu in the web chat.
     #[command(
         after_help = "Example: rookery explain 01KDVDNA3V1HEAD8X4A1JH69RE --user bob --config cluster.toml"
     )]
@@ -300,25 +300,25 @@ enum Command {
     User(user::Options),
     /// Print a link with which people create an account, or replace a forgotten password.
     ///
-    /// Works also while registration is closed. A terminal shows the link as a QR code, too.
+    /// Works even while registration is closed. A terminal also shows the link as a QR code.
     #[command(after_help = "Examples:\n  \
         rookery invite --group Family --uses 30 --config cluster.toml\n  \
         rookery invite --reset alice --config cluster.toml")]
     Invite(invite::Invite),
-    /// Create the account of a program, or a new link for it.
+    /// Create a bot account, or a new link for it.
     ///
     /// `rookery user` lists, locks and deletes bots like other accounts.
     #[command(after_help = "Example: rookery bot add backups --owner alice --config cluster.toml")]
     Bot(bot::Options),
     /// List, show and close the reports that users have sent about people and groups.
     ///
-    /// The messages in a report are the reporter's word: the server cannot verify them.
+    /// The reporter supplies the messages in a report, and the server cannot verify them.
     #[command(after_help = "Example: rookery reports --config cluster.toml")]
     Reports(moderation::reports::Options),
     /// Find and show groups, appoint an admin, remove a member, or close a group.
     #[command(after_help = "Example: rookery groups list --member eve --config cluster.toml")]
     Groups(moderation::groups::Options),
-    /// Write manual pages and completions of shells, for packages.
+    /// Write man pages and shell completions, for packages.
     #[command(hide = true)]
     Manual {
         /// Folder for all files, such as /usr/share.
@@ -341,8 +341,7 @@ struct Dev {
     /// Delete the cluster in the data directory and create a new one.
     #[arg(long)]
     fresh: bool,
-    /// Create the new cluster without the invented accounts and conversations that the web chat
-    /// offers for a first look.
+    /// Create the new cluster without demo accounts and conversations.
     #[arg(long)]
     empty: bool,
 }
@@ -361,7 +360,7 @@ enum DevCommand {
 
 #[derive(Args, Clone)]
 struct DevOptions {
-    /// Port for clients of the first node, 1 to 65000. Each further node uses the next port. The
+    /// Port for clients of the first node, 1 to 65000. Each additional node uses the next port. The
     /// admin API of a node has its port plus 100, the links between nodes plus 200.
     #[arg(long, default_value_t = 8080, value_parser = clap::value_parser!(u16).range(1..=65000))]
     port: u16,
@@ -395,7 +394,7 @@ struct RestoreData {
     /// Only list the data that was set aside.
     #[arg(long)]
     list: bool,
-    /// Name of the data to put back, as in the list, such as journal.damaged-1 [default: the
+    /// Name of the data to restore, as in the list, such as journal.damaged-1 [default: the
     /// newest].
     data: Option<String>,
     /// Print the result as JSON.
@@ -416,7 +415,7 @@ struct Status {
     /// Print the response of the node as JSON instead of a table.
     #[arg(long)]
     json: bool,
-    /// Repeat the table every second, with the messages a second of each node. Ctrl-C ends it.
+    /// Refresh the table every second, with each node's messages per second. Stop with Ctrl-C.
     #[arg(long)]
     watch: bool,
     /// Only report whether every shard keeps a majority, and every file a copy, without this node.

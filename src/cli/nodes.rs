@@ -31,13 +31,13 @@ enum Command {
     /// List the nodes, as without a command.
     #[command(after_help = "Example: rookery nodes list --json --config cluster.toml")]
     List,
-    /// Print the command that makes a new machine a node of a server from `rookery setup`.
+    /// Print the command that joins a new machine to a server installed with `rookery setup`.
     ///
     /// The command works for an hour, on one machine. The first invitation needs root: it makes the
     /// node on this machine listen for others, and restarts it.
     #[command(after_help = "Examples:\n  rookery nodes invite\n  rookery nodes invite b")]
     Invite(invitation::Options),
-    /// Add nodes that wait for it.
+    /// Add waiting nodes to the cluster.
     ///
     /// First start each new node with an empty data directory. Its cluster.toml needs the same
     /// settings, its own [[node]] section, and that of a running node. Add several nodes in one
@@ -64,7 +64,7 @@ enum Command {
     },
     /// Add waiting nodes and remove others, which may be down, in one change.
     ///
-    /// To take a running replacement back, replace the joining node by the leaving one.
+    /// To undo a running replacement, replace the joining node with the leaving one.
     #[command(
         // The generated usage has `--by` first, where it would take all names.
         override_usage = "rookery nodes replace [OPTIONS] <NODES>... --by <NODE>...",
@@ -83,14 +83,15 @@ enum Command {
     /// Give a node another name. Its [[node]] section may keep the old one.
     #[command(after_help = "Example: rookery nodes rename b berlin --config cluster.toml")]
     Rename {
-        /// Present name.
+        /// Current name.
         node: String,
         /// New name.
         name: String,
         #[command(flatten)]
         how: ChangeOptions,
     },
-    /// Set the number of nodes that keep each shard. 3 copies survive one failed node, 5 survive two.
+    /// Set the number of nodes that store each shard. 3 copies survive one failed node, 5 survive
+    /// two.
     ///
     /// Photos and files get enough copies to survive the same failures, unless media.copies is 1.
     #[command(after_help = "Example: rookery nodes copies 5 --config cluster.toml")]
@@ -100,10 +101,10 @@ enum Command {
         #[command(flatten)]
         how: ChangeOptions,
     },
-    /// Adopt the zones in the configurations of the nodes, and even out the shards.
+    /// Adopt the zones in the configurations of the nodes, and rebalance the shards.
     ///
-    /// First set `zone` in the own [[node]] section of each node, and restart it. Without zones, the
-    /// command only evens out the shards.
+    /// First set `zone` in each node's own [[node]] section, and restart the node. Without zones,
+    /// the command only rebalances the shards.
     #[command(after_help = "Example: rookery nodes rebalance --dry-run --config cluster.toml")]
     Rebalance {
         #[command(flatten)]
@@ -123,7 +124,7 @@ struct ChangeOptions {
     /// Do not ask for confirmation.
     #[arg(long, short)]
     yes: bool,
-    /// End as soon as the change has begun.
+    /// Exit as soon as the change has started.
     #[arg(long)]
     no_wait: bool,
 }

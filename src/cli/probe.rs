@@ -31,13 +31,13 @@ const ADDRESSES_MAX: usize = 8;
 /// Arguments of `rookery probe`.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Name under which people reach the server, such as chat.example.org, or a URL.
+    /// Domain of the server, such as chat.example.org, or a URL.
     #[arg(value_name = "DOMAIN")]
     origin: Origin,
-    /// Try only this address of the name [default: each of its DNS records].
+    /// Test only this address of the domain [default: each of its DNS records].
     #[arg(long, value_name = "IP")]
     address: Option<IpAddr>,
-    /// Address of the relay for calls, for a server behind a proxy that tells it only to its users.
+    /// Address of the call relay, for a server behind a proxy, which reveals it only to its users.
     #[arg(long, value_name = "HOST[:PORT]")]
     relay: Option<String>,
     /// Configuration of the server, instead of --relay [default: that of this machine, if any].

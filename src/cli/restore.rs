@@ -19,7 +19,8 @@ use super::{Failure, Outcome, say};
 /// Arguments of `rookery restore`.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Directory or bucket of the backups, of which the newest is taken. Or one backup in it, or an archive.
+    /// Directory or bucket with backups, of which the newest is used. Can also name one backup, or
+    /// an archive.
     #[arg(required_unless_present = "from", conflicts_with = "from")]
     dir: Option<PathBuf>,
     /// The same as DIR.
@@ -33,11 +34,11 @@ pub(crate) struct Options {
     /// nodes, if they share a machine].
     #[arg(long)]
     name: Vec<String>,
-    /// Without effect: the nodes agree on a seed at their first start.
+    /// Ignored: the nodes agree on a seed at their first start.
     #[arg(long, hide = true)]
     seed: Option<String>,
-    /// Let clients continue where they were. Only right if the cluster has not run since it was
-    /// saved.
+    /// Let clients resume at their stored positions. Safe only if the cluster has not run since it
+    /// was saved.
     #[arg(long)]
     keep_epochs: bool,
     /// Leave out photos and other files that are damaged in the backup, instead of refusing it.

@@ -45,37 +45,38 @@ use restoration::Restoration;
 /// Arguments of `rookery setup`.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Name under which people reach this machine, such as chat.example.org.
+    /// Domain of this server, such as chat.example.org.
     #[arg(value_name = "DOMAIN", required_unless_present_any = ["restore", "backup_to", "heartbeat", "address", "update_units", "data", "listen", "turn_port"])]
     given: Option<Domain>,
     /// The given domain, or that of the backup.
     #[arg(skip)]
     domain: Domain,
-    /// Make this machine a further node, with the token of `rookery nodes invite`.
+    /// Join this machine to a cluster, with the token from `rookery nodes invite`.
     #[arg(long, value_name = "TOKEN", requires = "given", conflicts_with_all = ["restore", "backup_to", "heartbeat", "acme_directory", "contact"])]
     join: Option<JoinToken>,
     /// Directory for the data, such as one on a second disk. The node gets a folder in it [default:
     /// /var/lib/rookery].
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Place for the nightly backups: a directory on another disk, `local` for the usual one, or a
-    /// bucket such as s3://BUCKET/FOLDER?endpoint=URL. For a bucket, asks for the access key, unless
-    /// ROOKERY_BUCKET_KEY_ID and ROOKERY_BUCKET_SECRET have it. Without DOMAIN, changes only this.
+    /// Destination of the nightly backups: a directory on another disk, `local` for the default
+    /// one, or a bucket such as s3://BUCKET/FOLDER?endpoint=URL. For a bucket, asks for the access
+    /// key, unless ROOKERY_BUCKET_KEY_ID and ROOKERY_BUCKET_SECRET are set. Without DOMAIN, changes
+    /// only this.
     #[arg(long, value_name = "DIR|URL")]
     backup_to: Option<String>,
-    /// URL of an outside service, such as Healthchecks or Uptime Kuma, or `off`. The server calls it
-    /// while `rookery status` has no error and no warning. Without DOMAIN, changes only this.
+    /// URL of an external monitor, such as Healthchecks or Uptime Kuma, or `off`. The server calls
+    /// it while `rookery status` has no error and no warning. Without DOMAIN, changes only this.
     #[arg(long, value_name = "URL")]
     heartbeat: Option<heartbeat::Heartbeat>,
-    /// Only bring the units of systemd up to date, after an upgrade. Your edits of them stay.
+    /// Only update the systemd units, after an upgrade. Your edits are kept.
     #[arg(long, conflicts_with_all = ["given", "restore"])]
     update_units: bool,
-    /// Bring a lost or damaged server back from the backups in this bucket or directory, as a cluster
-    /// of one. Data on this machine is kept or moved aside, after a question.
-    /// Asks for the backup key, unless ROOKERY_BACKUP_KEY has it.
+    /// Restore a lost or damaged server from the backups in this bucket or directory, as a single
+    /// node. Existing data on this machine is kept or moved aside, after confirmation. Asks for the
+    /// backup key, unless ROOKERY_BACKUP_KEY is set.
     #[arg(long, value_name = "SOURCE")]
     restore: Option<PathBuf>,
-    /// Do not ask before the present data is moved aside.
+    /// Do not ask before moving existing data aside.
     #[arg(long, short, requires = "restore")]
     yes: bool,
     /// Restore only the configuration, and keep the server's data on this machine, as after the loss
@@ -95,17 +96,17 @@ pub(crate) struct Options {
     /// ./DOMAIN].
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// The name points to a router or a cloud that forwards the ports to this machine.
+    /// The domain points at a router or cloud gateway that forwards the ports to this machine.
     #[arg(long)]
     behind_nat: bool,
-    /// A web server or a tunnel has port 443 and the certificate. Prints its settings.
+    /// Run behind a web server or tunnel that terminates TLS on port 443, and print its settings.
     #[arg(long, conflicts_with_all = ["join", "acme_directory", "contact", "update_units"])]
     behind_proxy: bool,
-    /// Program whose settings --behind-proxy prints [default: each that is installed, or all].
+    /// Proxy whose settings --behind-proxy prints [default: each that is installed, or all].
     #[arg(long, value_enum, ignore_case = true, requires = "behind_proxy")]
     proxy: Option<proxy::Proxy>,
-    /// Fixed public address of this machine. The name is then not looked up. On an existing server,
-    /// changes the address, and restarts the node.
+    /// Fixed public address of this machine. Skips the DNS lookup. On an existing server, changes
+    /// the address, and restarts the node.
     #[arg(long, value_name = "IP", value_parser = address::parse)]
     address: Option<IpAddr>,
     /// IP address and port for the chat [default: all addresses, port 443, or
@@ -118,7 +119,7 @@ pub(crate) struct Options {
     /// Number of people who can join by the first invitation, 1 to 1000.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..=1000))]
     uses: u16,
-    /// Mail address for the certificate authority.
+    /// Email address for the certificate authority.
     #[arg(long, value_name = "MAIL")]
     contact: Option<String>,
     /// ACME directory of the certificate authority [default: that of Let's Encrypt].

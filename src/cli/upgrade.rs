@@ -48,20 +48,21 @@ const LEVEL_WAIT: &str = "/admin/level/wait";
 #[derive(Args)]
 #[command(group(ArgGroup::new("step").required(true)))]
 pub(crate) struct Options {
-    /// New version: a Debian package, an archive (.tar.gz) or a program.
+    /// New version: a Debian package, an archive (.tar.gz) or a binary.
     #[arg(group = "step")]
     file: Option<PathBuf>,
-    /// Return to the program and the units from before the last upgrade. The configuration stays,
-    /// unless that program refuses it. Works until the level of the data rises.
+    /// Roll back to the binary and the units from before the last upgrade. The configuration is
+    /// kept, unless that binary refuses it. Works until the new data level is activated.
     #[arg(long, group = "step")]
     back: bool,
-    /// Let the level rise now, and not after a week. No machine can then go back to a lower level.
+    /// Activate the new data level now instead of after a week. No machine can then roll back to a
+    /// lower level.
     #[arg(long, group = "step")]
     finish: bool,
-    /// Make no backup first. Only so can a node be upgraded that does not run.
+    /// Skip the backup. Required to upgrade a node that is not running.
     #[arg(long, conflicts_with_all = ["back", "finish"])]
     without_backup: bool,
-    /// Longest wait until the node can stop, and again until it is ready, 1 to 1440.
+    /// Maximum wait until the node can stop, and again until it is ready, 1 to 1440.
     #[arg(long, value_name = "MINUTES", default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=1440))]
     wait: u16,
     /// Configuration file of the service [default: ROOKERY_CONFIG, or that of `rookery setup`].

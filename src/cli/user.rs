@@ -32,7 +32,7 @@ pub(crate) struct Options {
 
 #[derive(Subcommand)]
 enum UserCommand {
-    /// Create an account, also while registration is closed.
+    /// Create an account, even while registration is closed.
     #[command(after_help = "Examples:\n  \
         rookery user add alice\n  \
         rookery user add alice --generate\n  \
@@ -72,16 +72,16 @@ enum UserCommand {
     },
     /// Lock a thief out of an account, and print a link with which its owner gets back in.
     ///
-    /// Ends all logins, devices, passkeys and invitations of the user, the password, and the links of
-    /// the groups with this admin. Recovery codes stop signing in, and still open the backup. A closed
-    /// account comes back. After an interruption, repeat the command.
+    /// Revokes the user's logins, devices, passkeys, invitations and password, and the links of the
+    /// groups that the user administers. Recovery codes no longer sign in, but still open the
+    /// backup. A closed account is reopened. After an interruption, run the command again.
     #[command(after_help = "Example: rookery user stolen alice")]
     Stolen {
         /// Name of the user.
         #[arg(value_parser = typed_user)]
         user: String,
     },
-    /// Take the right to invite from a user, or give it back.
+    /// Revoke or restore a user's permission to invite.
     #[command(after_help = "Example: rookery user invitations alice off")]
     Invitations {
         /// Name of the user.
@@ -99,7 +99,7 @@ enum UserCommand {
         /// Name of the user.
         user: String,
     },
-    /// Permit logins to a locked account again.
+    /// Unlock an account.
     #[command(after_help = "Example: rookery user unlock alice")]
     Unlock {
         /// Name of the user.
@@ -111,21 +111,21 @@ enum UserCommand {
         /// Name of the user.
         user: String,
     },
-    /// Save the data of an account as JSON Lines, also of a locked one.
+    /// Save the data of an account as JSON Lines, even if it is locked.
     ///
     /// Encrypted messages stay encrypted. Only the user's devices can export their text.
     #[command(after_help = "Example: rookery user export alice --to alice.jsonl")]
     Export(export::Export),
     /// Lock an account, remove its devices, and hand its groups to other members.
     ///
-    /// The user leaves all groups, and the links of the groups with this admin end. The mailbox
-    /// stays. After an interruption, repeat the command.
+    /// The user leaves all groups, and the links of the groups that the user administers are
+    /// revoked. The mailbox is kept. After an interruption, run the command again.
     #[command(after_help = "Example: rookery user offboard alice --groups-to bob")]
     Offboard(departure::Offboard),
     /// Delete an account with its messages and its profile picture. This cannot be undone.
     ///
-    /// Also deletes the bots of the user. Messages that the user has sent stay with their recipients.
-    /// The name stays reserved. After an interruption, repeat the command.
+    /// Also deletes the bots of the user. Messages that the user has sent stay with their
+    /// recipients. The name stays reserved. After an interruption, run the command again.
     #[command(after_help = "Example: rookery user delete alice --files")]
     Delete(departure::Delete),
     /// Send a user the problems of `rookery status` as chat messages, or list who gets them.
@@ -134,7 +134,7 @@ enum UserCommand {
         /// Name of the user.
         #[arg(value_parser = typed_user)]
         user: Option<String>,
-        /// End the alerts for this user.
+        /// Stop the alerts for this user.
         #[arg(long, requires = "user")]
         off: bool,
     },

@@ -25,7 +25,7 @@ const REPAIR_WAIT: Duration = Duration::from_secs(60);
 /// Arguments of `rookery verify`.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Also start the shards that a poison entry has stopped. Their nodes can crash once more.
+    /// Also restart the shards that a poison entry has stopped. Their nodes can crash once more.
     #[arg(long)]
     retry: bool,
     /// Print the result as JSON.

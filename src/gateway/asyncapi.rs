@@ -29,19 +29,22 @@ pub fn asyncapi() -> Value {
             "title": "rookery WebSocket API",
             "version": env!("CARGO_PKG_VERSION"),
             "description": format!(
-                "Real-time API of a rookery chat cluster. Each device of a user has one WebSocket to any node of the \
-                 cluster. `/v1/docs/protocol` explains the protocol and lists the close codes; `/v1/openapi.json` \
-                 describes the HTTP API.\n\n\
-                 **Frames:** Each WebSocket message is one frame. With the subprotocol `{json}`, the default, frames are \
-                 JSON objects in text messages. With `{msgpack}`, frames are MessagePack maps with the same fields in \
-                 binary messages.\n\n\
-                 **Requests** have a field `op`. The reply repeats the `id` of the request in `re`, and has either `ok` \
-                 or `err`. A request without `id` gets a reply only if it fails.\n\n\
-                 **Events** have a field `ev`. Events with a number `n` are entries of the user's log. The server repeats \
-                 them at the next login until the client acknowledges them with `ack`. Events without a number can get \
-                 lost.\n\n\
-                 **Conventions:** Times are milliseconds since the Unix epoch. Integers are below 2^53. Ignore unknown \
-                 fields and events: later versions may add some."
+                "Real-time API of a rookery chat cluster. Each device of a user has one \
+                 WebSocket to any node of the cluster. `/v1/docs/protocol` explains the \
+                 protocol and lists the close codes; `/v1/openapi.json` describes the HTTP \
+                 API.\n\n\
+                 **Frames:** Each WebSocket message is one frame. With the subprotocol \
+                 `{json}`, the default, frames are JSON objects in text messages. With \
+                 `{msgpack}`, frames are MessagePack maps with the same fields in binary \
+                 messages.\n\n\
+                 **Requests** have a field `op`. The reply echoes the `id` of the request in \
+                 `re`, and has either `ok` or `err`. A request without `id` gets a reply only \
+                 if it fails.\n\n\
+                 **Events** have a field `ev`. Events with a number `n` are entries of the \
+                 user's log. The server resends them at the next login until the client \
+                 acknowledges them with `ack`. Events without a number can get lost.\n\n\
+                 **Conventions:** Times are milliseconds since the Unix epoch. Integers are \
+                 below 2^53. Ignore unknown fields and events: later versions may add some."
             ),
         },
         "defaultContentType": "application/json",
@@ -94,8 +97,9 @@ impl Parts {
         let id = json!({
             "type": ["string", "null"],
             "maxLength": 64,
-            "description": "Id of the request, which the reply repeats: at most 64 characters, unique among the requests \
-                that wait for a reply. Without an id, the server replies only if the request fails.",
+            "description": "Id of the request, which the reply echoes: at most 64 characters, \
+                unique among the requests that wait for a reply. Without an id, the server \
+                replies only if the request fails.",
         });
         self.message(Message {
             name,

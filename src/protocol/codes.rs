@@ -24,22 +24,21 @@ pub enum Code {
     Forbidden,
     /// Unknown user, group, message or path.
     NotFound,
-    /// Contradiction to the stored state.
+    /// Conflict with the stored state.
     Conflict,
     /// Deleted account, of the caller or of the named user.
     Gone,
     /// Request, field or list above its size limit.
     TooLarge,
-    /// Mailbox with too many undelivered messages: repeat after the recipient was online.
+    /// Mailbox with too many undelivered messages: retry after the recipient has been online.
     MailboxFull,
     /// Sender whom the recipient has blocked.
     Blocked,
-    /// Too many requests: repeat after the stated time.
+    /// Too many requests: retry after the stated time.
     RateLimited,
-    /// Overloaded node, or a shard without a majority of its replicas: repeat after the stated
-    /// time.
+    /// Overloaded node, or a shard without a majority of its replicas: retry after the stated time.
     Unavailable,
-    /// Failure of the server: repeat, and report it to the operator if it persists.
+    /// Failure of the server: retry, and report it to the operator if it persists.
     Internal,
 }
 
@@ -98,21 +97,21 @@ impl Code {
             }
             Self::Forbidden => "the user or the cluster's settings do not permit this operation",
             Self::NotFound => "no user, group, message or path has this name",
-            Self::Conflict => "the request contradicts the stored state",
+            Self::Conflict => "the request conflicts with the stored state",
             Self::Gone => {
-                "the account of the caller or of the named user was deleted, or the link has ended"
+                "the account of the caller or of the named user was deleted, or the link is used or expired"
             }
             Self::TooLarge => "the request, a field or a list exceeds its size limit",
             Self::MailboxFull => {
-                "too many undelivered messages wait for the recipient; repeat after the recipient was online"
+                "too many undelivered messages wait for the recipient; retry after the recipient has been online"
             }
             Self::Blocked => "the recipient has blocked the sender",
-            Self::RateLimited => "too many requests; repeat after `retry_after_ms`",
+            Self::RateLimited => "too many requests; retry after `retry_after_ms`",
             Self::Unavailable => {
-                "the node is overloaded or a majority of replicas is unreachable; repeat after `retry_after_ms`"
+                "the node is overloaded or a majority of replicas is unreachable; retry after `retry_after_ms`"
             }
             Self::Internal => {
-                "the server failed; repeat, and report a persistent failure to the operator"
+                "the server failed; retry, and report a persistent failure to the operator"
             }
         }
     }

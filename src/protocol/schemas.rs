@@ -22,7 +22,7 @@ pub(crate) struct User(String);
 #[schema(as = DeviceId, pattern = "^[A-Za-z0-9._-]{1,32}$")]
 pub(crate) struct Device(String);
 
-/// Name of a device for people, such as "Firefox on Linux": at most 64 bytes, with a visible
+/// Display name of a device, such as "Firefox on Linux": at most 64 bytes, with a visible
 /// character.
 #[derive(ToSchema)]
 #[schema(max_length = 64, pattern = "\\S")]
@@ -43,10 +43,10 @@ pub(crate) struct Group(String);
 )]
 pub(crate) struct Conv(String);
 
-/// Id that the client chooses for a new message or a new group: 1 to 64 letters, digits, `_` and
-/// `-`.
+/// Idempotency key that the client chooses for a new message or a new group: 1 to 64 letters,
+/// digits, `_` and `-`.
 ///
-/// Each message and each group of a user needs its own. A retry repeats the same id and creates no
+/// Each message and each group of a user needs its own. A retry uses the same key and creates no
 /// duplicate.
 #[derive(ToSchema)]
 #[schema(as = IdempotencyKey, pattern = "^[A-Za-z0-9_-]{1,64}$")]

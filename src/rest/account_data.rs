@@ -78,14 +78,13 @@ pub(super) enum Line<'a> {
         /// Name of the device.
         #[schema(value_type = Device)]
         device: &'a str,
-        /// Name of the device for people. Missing if no login has given one.
+        /// Display name of the device, if a login has set one.
         #[serde(skip_serializing_if = "Option::is_none")]
         #[schema(value_type = DeviceLabel, required = false)]
         label: Option<&'a str>,
         /// Time at which the device was last connected, in milliseconds since the Unix epoch.
         last_seen_ms: u64,
-        /// Number of the newest log entry such that the device has acknowledged all entries up to
-        /// and including it.
+        /// Number up to which the device has acknowledged the log.
         acked_n: u64,
     },
     /// Profile of the user.
@@ -169,20 +168,20 @@ pub(super) enum Line<'a> {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Confirmation {
-    /// Name of the caller, as a confirmation.
+    /// The caller's user name, as confirmation.
     #[param(value_type = User, required = true, example = "alice")]
     confirm: Option<String>,
 }
 
 /// Deletes the caller's account. After a fresh login, this cannot be undone.
 ///
-/// Removes the caller from all groups, deletes the caller's bots and stored messages on all nodes, and
-/// closes the caller's WebSockets with code 4304. Later messages to the user and later requests of
-/// the user fail with 410 `gone`; a repeated deletion gets this answer, too. The user name stays
-/// reserved. Messages that the user has sent stay with their recipients.
+/// Removes the caller from all groups, deletes the caller's bots, profile picture and stored
+/// messages, and closes the caller's WebSockets with 4304. Later requests by the user and messages
+/// to the user get 410 `gone`. The name stays reserved. Recipients keep the messages that the user
+/// has sent.
 ///
-/// With a token that is renewed or older than ten minutes, all this happens at `erased_at`, after
-/// 14 days. All tokens are revoked at once, and a login before that time brings the account back.
+/// If the token was renewed or is older than ten minutes, the deletion waits 14 days, until
+/// `erased_at`. All tokens are revoked immediately, and a login before then cancels the deletion.
 #[utoipa::path(
     delete,
     path = "/v1/account",
@@ -279,11 +278,9 @@ enum Stage {
 
 /// Downloads the caller's account data and messages.
 ///
-/// The answer has one JSON object per line, each an `ExportLine`: account, devices, profile,
-/// settings, directory entry, blocked users, contacts, passkeys, invitations, bots, reports, spare
-/// keys, backup, groups and messages, in this order. Each user can run one export at a time on a node;
-/// another is refused with 429 `rate_limited`. If the connection breaks, start again from the
-/// beginning.
+/// The response has one `ExportLine` per line. An interrupted export cannot be resumed.
+///
+/// Fails with 429 `rate_limited` if the user has another export running on this node.
 #[utoipa::path(
     get,
     path = "/v1/export",

@@ -50,13 +50,14 @@ pub(super) struct TokenResponse {
     expires_at: u64,
 }
 
-/// Logs a user in with a password and returns an access token.
+/// Logs a user in with a password.
 ///
-/// Fails with 401 `unauthenticated` for an unknown user as well as for a wrong password. Fails with
-/// 403 `forbidden` if the cluster has password login disabled, or if an operator has locked the
-/// account. Repeated wrong passwords are answered with 429 `rate_limited`. To log in although others
-/// have used up this limit, send a valid token of the user as `Authorization: Bearer`. Earlier
-/// tokens stay valid.
+/// Earlier tokens stay valid. If others have exhausted the limit on wrong passwords, send a valid
+/// token of the user as `Authorization: Bearer` to bypass it.
+///
+/// Fails with 401 `unauthenticated` for an unknown user or a wrong password, and with 429
+/// `rate_limited` after too many wrong passwords. Fails with 403 `forbidden` if password login is
+/// disabled or the account is locked.
 #[utoipa::path(
     post,
     path = "/v1/login",
@@ -89,12 +90,13 @@ pub(super) async fn login(
     log_in(&rest, &user, login, StatusCode::OK).await
 }
 
-/// Exchanges a valid access token for a new one with a later expiry time.
+/// Renews an access token.
 ///
-/// The old token stays valid until its own expiry time. Revoking one of them revokes both. Fails
-/// with 401 `unauthenticated` if the token was revoked, or if the last login with a password is too
-/// long ago (`session_days`): log in again. Fails with 403 `forbidden` for a token of an external
-/// issuer: get the new token from that issuer.
+/// The old token stays valid until it expires, and revoking either revokes both. Renewals stop
+/// `session_days` after the login. Renew an external issuer's token at that issuer.
+///
+/// Fails with 401 `unauthenticated` if the token was revoked or the session has ended, and with 403
+/// `forbidden` for an external issuer's token.
 #[utoipa::path(
     post,
     path = "/v1/token",
@@ -113,14 +115,12 @@ pub(super) async fn renew(
 
 /// Changes the caller's password. Requires the current password, or a passkey as `proof`.
 ///
-/// If the user has forgotten it, an operator can make a token with `rookery token`. For 24 hours,
-/// that token sets a new password without `old`, also for a user who has none yet.
+/// For 24 hours, a token from `rookery token` can set a password without `old`.
 ///
-/// Revokes all other access tokens of the user, except those of the same login, and closes their
-/// WebSockets with code 4303. With `keep_others: true`, all tokens stay valid. Fails with 403
-/// `forbidden` if `old` is wrong, and with 409 `conflict` if another request changed the password
-/// at the same time. If the answer was lost, a repeated request gets 403, because `old` is no
-/// longer the current password.
+/// Revokes the tokens of all other logins, unless `keep_others` is `true`. A retry after a lost
+/// response gets 403, because `old` is outdated.
+///
+/// Fails with 403 `forbidden` if `old` is wrong, and with 409 `conflict` after a concurrent change.
 #[utoipa::path(
     post,
     path = "/v1/password",

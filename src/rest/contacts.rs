@@ -69,10 +69,10 @@ struct CommonGroup {
     title: Box<str>,
 }
 
-/// Returns the given users whose messages to the caller are message requests.
+/// Returns which of the given users are strangers, whose messages are message requests.
 ///
-/// Leaves out the caller's contacts. The list is empty on a server with `auth.all_known`. The
-/// answer does not tell whether a user exists.
+/// The list is empty on a server with `auth.all_known`. The response does not reveal whether a user
+/// exists.
 #[utoipa::path(
     get,
     path = "/v1/strangers",
@@ -99,10 +99,10 @@ pub(super) async fn strangers(
     Ok(Json(response).into_response())
 }
 
-/// Makes a user a contact of the caller, which accepts a message request.
+/// Accepts a message request, which makes the user a contact.
 ///
-/// A message to the user has the same effect. The caller's devices get the event `changed`, and the
-/// user is not told. A repeated request has no effect. Counts as a message for the rate limit.
+/// The caller's devices get a `changed` event, and the user is not notified. Idempotent. Counts as
+/// a message for the rate limit.
 #[utoipa::path(
     put,
     path = "/v1/contacts/{user}",
@@ -128,9 +128,10 @@ pub(super) async fn add(
 
 /// Returns the age of a user's account, and the groups that the user shares with the caller.
 ///
-/// `created_at` is exact to the hour, and missing if unknown. A block by the user hides neither
-/// fact, because the sender of a message request could otherwise withhold them. Fails with 404
-/// `not_found` if the user does not exist.
+/// `created_at` is accurate to the hour. A block hides neither fact, so that the sender of a
+/// message request cannot withhold them.
+///
+/// Fails with 404 `not_found` if the user does not exist.
 #[utoipa::path(
     get,
     path = "/v1/users/{user}/introduction",

@@ -27,7 +27,7 @@ use crate::protocol::schemas::{Device, DeviceLabel};
 struct DevicesResponse {
     /// All devices of the caller except dormant ones, at most 8.
     devices: Vec<DeviceStatus>,
-    /// Dormant devices, at most 8: browsers that were silent for too long, but still get push
+    /// Dormant devices, at most 8: browsers that were inactive for too long, but still get push
     /// notifications. Missing if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -40,7 +40,7 @@ struct DeviceStatus {
     /// Name of the device.
     #[schema(value_type = Device)]
     device: String,
-    /// Name of the device for people. Missing if no login has given one.
+    /// Display name of the device, if a login has set one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = DeviceLabel, required = false)]
     label: Option<Box<str>>,
@@ -95,20 +95,18 @@ pub(super) async fn list(
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Erasure {
-    /// Text by which another approved device orders the device to erase its data. The page about
-    /// encryption describes the form.
+    /// Signed order from another approved device to erase the data.
     #[param(value_type = Option<String>, max_length = 1024)]
     order: Option<String>,
 }
 
-/// Removes a device of the caller, which can be dormant.
+/// Removes one of the caller's devices, even a dormant one.
 ///
-/// Revokes the access tokens that only this device uses, and closes its WebSocket with code 4304.
-/// The device can connect again after a new login. Fails with 404 `not_found` for an unknown device;
-/// a repeated request gets this answer, too.
+/// Revokes the tokens that only this device uses, and closes its WebSocket with 4304. A retry gets
+/// 404 `not_found`.
 ///
-/// The device keeps its data, unless it is connected and the caller has logged in within ten minutes.
-/// If the user has a device chain, the request also needs an `order`.
+/// The device erases its data only if it is connected, and the caller logged in within the last ten
+/// minutes. With a device chain, that also requires an `order`.
 #[utoipa::path(
     delete,
     path = "/v1/devices/{device}",
@@ -137,10 +135,9 @@ pub(super) async fn remove(
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// Revokes the access token of this request, or with `everywhere: true` all tokens of the user.
+/// Revokes the tokens of this login, or with `everywhere: true` all tokens of the user.
 ///
-/// All tokens that were renewed after the same login are revoked together. Their WebSockets close
-/// with code 4303. A repeated request gets 401 `unauthenticated`, because the token is revoked.
+/// A retry gets 401 `unauthenticated`, because the token is revoked.
 #[utoipa::path(
     post,
     path = "/v1/logout",
@@ -165,8 +162,7 @@ pub(super) async fn log_out(
 
 /// Revokes all access tokens of the user, except those of this login.
 ///
-/// The WebSockets of the revoked tokens close with code 4303. The devices stay in the list of
-/// devices, keep their messages, and can connect again after a new login.
+/// The devices stay registered, keep their messages, and can connect after a new login.
 #[utoipa::path(
     post,
     path = "/v1/logout/others",

@@ -24,14 +24,14 @@ use crate::protocol::schemas::User;
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct SearchQuery {
-    /// Words that the display name or the user name must contain, in any order. Case and accents do
-    /// not matter. Without words, all people match.
+    /// Words that the display name or user name must contain, in any order. Ignores case and
+    /// accents.
     #[param(value_type = String, required = false, max_length = 256, example = "bo")]
     q: Option<String>,
-    /// Value of `next` from the previous answer: returns the following people.
+    /// `next` from the previous response.
     #[param(value_type = User, required = false)]
     after: Option<String>,
-    /// Maximum number of people in the answer, 1 to 200. The default is 50.
+    /// Page size, 1 to 200. Default: 50.
     #[param(value_type = u16, required = false, minimum = 1, maximum = 200, default = 50)]
     limit: Option<String>,
 }
@@ -82,9 +82,11 @@ struct DirectorySettingResponse {
 
 /// Finds people by any part of their names.
 ///
-/// The people are in the order of their user names. Leaves out the caller, locked and deleted
-/// accounts, and users who have left the directory. Fails with 403 `forbidden` if the server has no
-/// directory. 60 searches are possible at once, then five per second (429 `rate_limited`).
+/// Results are sorted by user name. They exclude the caller, and locked, deleted and unlisted
+/// accounts.
+///
+/// Fails with 403 `forbidden` if the server has no directory, and with 429 `rate_limited` beyond a
+/// burst of 60 searches, then 5 per second.
 #[utoipa::path(
     get,
     path = "/v1/directory",
@@ -139,10 +141,10 @@ pub(super) async fn setting(
     Ok(Json(DirectorySettingResponse { listed }).into_response())
 }
 
-/// Leaves the directory, or returns to it.
+/// Sets whether the caller is listed in the directory.
 ///
-/// Others can still write to the caller by the exact user name. The setting is also stored while the
-/// server has no directory. It shares the rate limit of the other privacy settings.
+/// Others can still write to an unlisted user by the exact name. Works even while the server has no
+/// directory.
 #[utoipa::path(
     put,
     path = "/v1/settings/directory",

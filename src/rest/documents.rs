@@ -62,27 +62,31 @@ impl Documents {
 #[openapi(
     info(
         title = "rookery",
-        description = "HTTP API of a rookery chat cluster. All nodes of the cluster serve the same API and the same data.\n\n\
-            **Real-time clients** use the WebSocket at `/v1/socket` and need HTTP only for accounts and history. \
-            `/v1/docs/protocol` explains the WebSocket protocol, `/v1/asyncapi.json` describes all frames.\n\n\
-            **Errors** are `application/problem+json` documents (RFC 9457). The field `code` has the reason, and `retry` \
-            whether the same request can succeed later. The field `x-codes` of an operation lists its possible codes by \
-            HTTP status.\n\n\
-            **Conventions:** Times are milliseconds since the Unix epoch. Integers are below 2^53. Ignore unknown fields: \
-            later versions may add some. Every answer has an `X-Request-Id` header, which the server's log repeats.\n\n\
-            **Caching:** JSON answers to GET requests below `/v1` have an `ETag`. Send the value in `If-None-Match`; the \
-            answer is 304 without a body if nothing has changed."
+        description = "HTTP API of a rookery chat cluster. All nodes of the cluster serve the \
+            same API and the same data.\n\n\
+            **Real-time clients** use the WebSocket at `/v1/socket` and need HTTP only for \
+            accounts and history. `/v1/docs/protocol` explains the WebSocket protocol, \
+            `/v1/asyncapi.json` describes all frames.\n\n\
+            **Errors** are `application/problem+json` documents (RFC 9457). The field `code` \
+            has the reason, and `retry` whether the same request can succeed later. The field \
+            `x-codes` of an operation lists its possible codes by HTTP status.\n\n\
+            **Conventions:** Times are milliseconds since the Unix epoch. Integers are below \
+            2^53. Ignore unknown fields: later versions may add some. Every response has an \
+            `X-Request-Id` header, which also appears in the server's log.\n\n\
+            **Caching:** JSON responses to GET requests below `/v1` have an `ETag`. Send the \
+            value in `If-None-Match`; the response is 304 without a body if nothing has \
+            changed."
     ),
     servers((url = "/", description = "Server that this document was loaded from.")),
     tags(
+        (name = "messages", description = "Sending messages, and reading conversations and stored messages."),
+        (name = "files", description = "Photos, videos and other files. Send all other calls to the URL that `GET /v1/media` returns."),
+        (name = "groups", description = "Groups, their members, roles and messages."),
         (name = "accounts", description = "Registration, login, access tokens, data export and account deletion."),
         (name = "invitations", description = "Links that create an account, and links that replace a forgotten password."),
-        (name = "bots", description = "Accounts of programs."),
+        (name = "bots", description = "Bot accounts."),
         (name = "passkeys", description = "Login without a password (WebAuthn)."),
         (name = "recovery", description = "Spare keys and encrypted backups, for users who lose all their devices."),
-        (name = "messages", description = "Sending messages, and reading conversations and stored messages."),
-        (name = "files", description = "Photos, videos and other files. Except for `GET /v1/media`, these calls are sent to the address that this call returns."),
-        (name = "groups", description = "Groups, their members, roles and messages."),
         (name = "users", description = "Profiles, presence, privacy settings and blocking."),
         (name = "calls", description = "Relay for voice and video calls."),
         (name = "push", description = "Notifications for browsers (Web Push)."),
@@ -330,7 +334,7 @@ fn finish(path: &str, method: &str, operation: &mut Map<String, Value>) {
         listed.insert(status, json!(codes));
     }
     if method == "get" && path.starts_with("/v1") && json_is_at(responses, "/200") {
-        let unchanged = "The answer has not changed since the version named in `If-None-Match`.";
+        let unchanged = "The response has not changed since the version named in `If-None-Match`.";
         responses["304"] = json!({"description": unchanged});
     }
     operation.insert("x-codes".to_owned(), listed.into());

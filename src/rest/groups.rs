@@ -37,11 +37,11 @@ use forms::{
     SetMemberRoleRequest, UpdateGroupRequest,
 };
 
-/// Creates a group. The caller becomes its admin.
+/// Creates a group with the caller as admin. Requires `cid` or an `Idempotency-Key` header.
 ///
-/// A repeated request with the same `cid`, title and members returns the same group and creates no
-/// other. With the same `cid` but another title or other members, the request fails with 409
-/// `conflict`. All members receive a `group` event on their WebSockets.
+/// A retry with the same `cid`, title and members returns the same group.
+///
+/// Fails with 409 `conflict` if the `cid` was used with another title or other members.
 #[utoipa::path(
     post,
     path = "/v1/groups",
@@ -57,7 +57,7 @@ use forms::{
     ),
     responses((
         status = 201,
-        description = "The group exists. The answer has its id.",
+        description = "The group exists. The response has its id.",
         body = CreateGroupResponse,
     )),
     extensions(("x-codes" = json!(["not_found", "forbidden", "blocked", "conflict", "too_large"]))),
@@ -83,7 +83,7 @@ pub(super) async fn create(
 
 /// Lists the groups that the caller is a member of.
 ///
-/// A change of a group appears here a moment after the call that made the change has returned.
+/// A change appears here shortly after its response.
 #[utoipa::path(
     get,
     path = "/v1/groups",
@@ -161,9 +161,7 @@ pub(super) async fn info(
 
 /// Returns the delivery and read positions of all group members. Only for members.
 ///
-/// Positions are `seq` numbers of the group's messages. The positions of a new member start at the
-/// `seq` of the event that added the member, which `since` names. They do not mean that the member
-/// has read earlier messages.
+/// A new member's positions start at `since`, and say nothing about earlier messages.
 #[utoipa::path(
     get,
     path = "/v1/groups/{group}/receipts",
@@ -172,7 +170,7 @@ pub(super) async fn info(
     params(("group" = Group, Path, description = "Id of the group.", example = "XEQFQBPNY8S2KN2NMB33Y7")),
     responses((
         status = 200,
-        description = "One entry for each member that is no bot, including the caller.",
+        description = "One entry for each member except bots, including the caller.",
         body = GroupReceiptsResponse,
     )),
     extensions(("x-codes" = json!(["not_found", "forbidden"]))),
@@ -196,9 +194,9 @@ pub(super) async fn receipts(
     Ok(Json(GroupReceiptsResponse { receipts }).into_response())
 }
 
-/// Changes the title, icon or status text of a group, or the permissions of its members. Only for admins.
+/// Changes a group's title, icon, status text or permissions. Only for admins.
 ///
-/// Missing fields keep their value. A repeated request changes nothing.
+/// Omitted fields are unchanged. Idempotent.
 #[utoipa::path(
     patch,
     path = "/v1/groups/{group}",
@@ -236,10 +234,10 @@ pub(super) async fn update(
 
 /// Adds users to a group. Only for admins.
 ///
-/// Users who are members already stay as they are, so the request may be repeated. If a user does
-/// not exist, the request fails with 404 `not_found` and adds nobody. A group has at most 1,024
-/// members (413 `too_large`). A user whom the caller may not add fails with 403 `blocked` or
-/// `forbidden`.
+/// Adds all users or none. Existing members are unchanged.
+///
+/// Fails with 404 `not_found` if a user does not exist, and with 413 `too_large` beyond 1,024
+/// members. Fails with 403 `blocked` or `forbidden` if the caller may not add a user.
 #[utoipa::path(
     post,
     path = "/v1/groups/{group}/members",
@@ -270,10 +268,9 @@ pub(super) async fn add(
     add_members(&rest, Addition { by, group, call: Call::Add(users) }, "users").await
 }
 
-/// Removes a member from a group. Only for admins; every member may remove itself.
+/// Removes a member. Only for admins, or for that member.
 ///
-/// Removing a user who is not a member has no effect, so the request may be repeated. If no admin
-/// remains, the longest-standing member becomes admin.
+/// Idempotent. If no admin remains, the longest-standing member becomes admin.
 #[utoipa::path(
     delete,
     path = "/v1/groups/{group}/members/{user}",
@@ -298,9 +295,8 @@ pub(super) async fn remove(
 
 /// Sets the role of a group member. Only for admins.
 ///
-/// A repeated request changes nothing. Fails with 404 `not_found` if the user is not a member, and
-/// with 409 `conflict` if the group would be left without an admin: make another member admin
-/// first.
+/// Fails with 404 `not_found` if the user is not a member, and with 409 `conflict` if the group
+/// would be left without an admin: make another member admin first. Idempotent.
 #[utoipa::path(
     put,
     path = "/v1/groups/{group}/members/{user}",
@@ -331,8 +327,9 @@ pub(super) async fn set_role(
 
 /// Removes the caller from a group.
 ///
-/// If no admin remains, the longest-standing member becomes admin. Fails with 403 `forbidden` if
-/// the caller is not a member; a repeated request gets this answer, too.
+/// If no admin remains, the longest-standing member becomes admin.
+///
+/// Fails with 403 `forbidden` if the caller is not a member, and so does a retry.
 #[utoipa::path(
     post,
     path = "/v1/groups/{group}/leave",

@@ -41,11 +41,10 @@ const END: u64 = u64::MAX >> 11;
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct PageQuery {
-    /// Maximum number of conversations in the answer, 1 to 200.
+    /// Page size, 1 to 200.
     #[param(value_type = u16, required = false, minimum = 1, maximum = 200, default = 50)]
     limit: Option<String>,
-    /// Value of `cursor` from the previous answer: returns the next older conversations. Without a
-    /// cursor, the answer begins with the newest conversation.
+    /// `cursor` from the previous response, for older conversations.
     #[param(value_type = String, required = false)]
     cursor: Option<String>,
 }
@@ -54,22 +53,19 @@ pub(super) struct PageQuery {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Part {
-    /// Maximum number of messages in the answer, 1 to 200.
+    /// Page size, 1 to 200.
     #[param(value_type = u16, required = false, minimum = 1, maximum = 200, default = 50)]
     limit: Option<String>,
-    /// Returns only messages before this number. To read older pages, send the value of `next` from
-    /// the previous answer.
+    /// Selects the newest messages before this number.
     #[param(value_type = u64, required = false, maximum = 9_007_199_254_740_991_u64)]
     before: Option<String>,
-    /// Returns only messages after this number, beginning with the oldest. To read newer pages,
-    /// send the value of `next` from the previous answer. Without `after`, the answer has the
-    /// newest messages that match.
+    /// Selects the oldest messages after this number. Without it, the page has the newest matches.
     #[param(value_type = u64, required = false, maximum = 9_007_199_254_740_991_u64)]
     after: Option<String>,
-    /// Number of the newest matching messages to skip.
+    /// Number of newest matches to skip. Not with `after`.
     #[param(value_type = u32, required = false, maximum = 1_000_000)]
     offset: Option<String>,
-    /// Returns only messages accepted at this time or later, in milliseconds since the Unix epoch.
+    /// Earliest accepted time, in milliseconds since the Unix epoch.
     #[param(value_type = u64, required = false, maximum = 9_007_199_254_740_991_u64)]
     since_ms: Option<String>,
 }
@@ -78,7 +74,7 @@ pub(super) struct Part {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Writer {
-    /// Returns only messages sent by this user.
+    /// Only messages from this user.
     #[param(value_type = User, required = false)]
     from: Option<String>,
 }
@@ -87,10 +83,10 @@ pub(super) struct Writer {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct InvitationsQuery {
-    /// Maximum number of invitations in the answer, 1 to 200.
+    /// Page size, 1 to 200.
     #[param(value_type = u16, required = false, minimum = 1, maximum = 200, default = 50)]
     limit: Option<String>,
-    /// Value of `next` from the previous answer: returns the next older invitations.
+    /// `next` from the previous response, for older invitations.
     #[param(value_type = u64, required = false, maximum = 9_007_199_254_740_991_u64)]
     before: Option<String>,
 }
@@ -99,7 +95,7 @@ pub(super) struct InvitationsQuery {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct TrimmedQuery {
-    /// Returns only conversations with a dropped entry after this number of the caller's log.
+    /// Only conversations with a dropped entry after this log position.
     #[param(value_type = u64, required = false, maximum = 9_007_199_254_740_991_u64, default = 0)]
     after: Option<String>,
 }
@@ -115,17 +111,16 @@ pub(super) struct Message<'a> {
     /// Id of the message.
     #[schema(value_type = Mid)]
     mid: String,
-    /// Conversation that the message belongs to.
+    /// Conversation of the message.
     #[schema(value_type = Conv)]
     conv: String,
     /// User who sent the message.
     #[schema(value_type = User)]
     from: &'a str,
-    /// Device that sent the message. `http` for messages sent over HTTP.
+    /// Sending device, or `http` for messages sent over HTTP.
     #[schema(value_type = Device)]
     device: &'a str,
-    /// Number of the message: in the order of messages from its sender to its recipient, or in the
-    /// order of the group.
+    /// Sequence number among the sender's messages to the recipient, or in the group.
     seq: u64,
     /// Time at which the server accepted the message, in milliseconds since the Unix epoch.
     at: u64,
@@ -133,27 +128,27 @@ pub(super) struct Message<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = schemas::Cid, required = false)]
     cid: Option<&'a str>,
-    /// Type of the body, such as `text`. Missing if the message is erased.
+    /// Type of the body, such as `text`. Missing if erased.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = schemas::Kind, required = false)]
     kind: Option<&'a str>,
-    /// Content of the message. Missing if the message is erased.
+    /// Content of the message. Missing if erased.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = schemas::MessageBody, required = false)]
     body: Option<&'a str>,
-    /// Id of the message that this message replies to. Missing if the message is no reply.
+    /// Id of the message being replied to, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Mid, required = false)]
     reply_to: Option<String>,
-    /// Additional data of the sender's client. Missing if the sender added none.
+    /// Metadata from the sender's client, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Object, required = false)]
     client: Option<Cow<'a, RawValue>>,
-    /// Time after `at` at which the message disappears, in seconds. Missing if it does not.
+    /// Lifetime of a disappearing message, in seconds after `at`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     ttl_s: Option<u32>,
-    /// `true` if the message was erased, or has disappeared. Missing otherwise.
+    /// Present as `true` if the message was erased or has disappeared.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     erased: Option<bool>,
@@ -171,39 +166,34 @@ struct Chat<'a> {
     /// Id of the conversation.
     #[schema(value_type = Conv)]
     conv: String,
-    /// Newest message that is not silent: its `kind` does not begin with a dot. `null` if the
-    /// conversation has none, or if a message of a large group could not be read in time.
+    /// Newest message that is not silent. `null` if there is none, or if its lookup in a large
+    /// group timed out.
     #[schema(required = true)]
     last: Option<Message<'a>>,
-    /// Number of messages from other users that the caller has not read, without silent ones.
+    /// Number of unread messages from other users, excluding silent ones.
     unread: u64,
-    /// Highest `seq` such that the caller's messages up to and including it are delivered. In a
-    /// group: to all other members.
+    /// `seq` up to which the caller's messages have reached the recipient, or all other members.
     delivered: u64,
-    /// Highest `seq` such that the caller's messages up to and including it are read. In a group:
-    /// by all other members.
+    /// `seq` up to which the recipient, or all other members, have read the caller's messages.
     read: u64,
-    /// Ranges in which a recipient never received the caller's messages, although `delivered` and
-    /// `read` may pass them. Missing if there are none.
+    /// Ranges of the caller's messages that expired before a recipient received them, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     expired: Option<Vec<ExpiredRange>>,
-    /// Highest `seq` that the caller has received from the other user or from the group. In a
-    /// group, all messages and changes count.
+    /// Highest `seq` that the caller has received. In a group, all messages and changes count.
     received: u64,
-    /// Highest `seq` of received messages that the caller has read. In a group, all messages and
-    /// changes count.
+    /// Highest `seq` that the caller has read. In a group, all messages and changes count.
     read_up_to: u64,
-    /// Title of the group. Missing in conversations with a user.
+    /// Title of the group. Missing in direct conversations.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     title: Option<&'a str>,
-    /// Display name from the other user's profile. Missing in groups, if the user has none, or if
-    /// the profile could not be read in time.
+    /// The other user's display name. Missing in groups, if unset, or if the profile lookup timed
+    /// out.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     name: Option<&'a str>,
-    /// Avatar from the other user's profile. Missing in the same cases as `name`.
+    /// The other user's avatar. Missing in the same cases as `name`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     avatar: Option<&'a str>,
@@ -214,7 +204,7 @@ struct Chat<'a> {
 struct ConversationsResponse<'a> {
     /// Conversations, most recently active first.
     conversations: Vec<Chat<'a>>,
-    /// Number of the newest entry in the caller's log at the time of the answer.
+    /// Number of the newest entry in the caller's log at the time of the response.
     n: u64,
     /// Epoch of the caller's log. A new device can log in with `n` and `epoch` as `resume`, and read
     /// older messages on demand. Missing if the caller has no mailbox yet.
@@ -245,7 +235,7 @@ struct MessagesResponse<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     next: Option<u64>,
-    /// Number of the newest entry in the caller's log at the time of the answer. In pages of a
+    /// Number of the newest entry in the caller's log at the time of the response. In pages of a
     /// group's own order: the newest `seq` of the group.
     n: u64,
     /// Number of the conversation's newest message that the caller's log has dropped, without silent
@@ -299,7 +289,7 @@ struct Fork {
     /// The earlier epoch.
     #[schema(value_type = schemas::Epoch)]
     epoch: String,
-    /// Number up to which the entries of that epoch are those of the present one.
+    /// Number up to which the entries of that epoch are those of the current one.
     n: u64,
 }
 
@@ -320,7 +310,7 @@ struct TrimmedChat {
 
 /// Lists the caller's conversations, most recently active first.
 ///
-/// Leaves out conversations that have only silent messages.
+/// Omits conversations that have only silent messages.
 #[utoipa::path(
     get,
     path = "/v1/conversations",
@@ -361,8 +351,8 @@ pub(super) async fn conversations(
 
 /// Reads the messages of one conversation, in pages.
 ///
-/// `before` and `after` are numbers `n` of the caller's log. Without `after`, the page has the
-/// newest messages that match. An unknown conversation has no messages.
+/// `before` and `after` are positions `n` in the caller's log. An unknown conversation has no
+/// messages.
 #[utoipa::path(
     get,
     path = "/v1/conversations/{conv}/messages",
@@ -390,11 +380,10 @@ pub(super) async fn page(
     Ok(Json(response).into_response())
 }
 
-/// Reads the kept invitations to MLS groups of one conversation, in pages, the newest page first.
+/// Lists the retained MLS invitations of one conversation, newest page first.
 ///
-/// An invitation is a message of the kind `.mls` without `ttl_s`, whose body contains a space. The
-/// nodes keep the caller's copy for as long as a message can need it. `before` and `next` are not
-/// numbers of the caller's log. Below level 5, the list is empty.
+/// An invitation is a `.mls` message without `ttl_s` whose body contains a space. `before` and
+/// `next` are not log positions. The list is empty until the cluster supports retention.
 #[utoipa::path(
     get,
     path = "/v1/conversations/{conv}/invitations",
@@ -427,8 +416,9 @@ pub(super) async fn invitations(
 
 /// Lists the conversations whose messages the caller's log has dropped.
 ///
-/// A log drops a message when it expires, and at the end of its history. Silent messages do not
-/// count. Erasures and group changes are listed separately. Fails with 404 `not_found` below level 5.
+/// Silent messages do not count. Erasures and group changes are listed separately.
+///
+/// Fails with 404 `not_found` below level 5.
 #[utoipa::path(
     get,
     path = "/v1/trimmed",
@@ -476,9 +466,7 @@ pub(super) async fn trimmed(
 
 /// Reads the messages of all conversations of the caller, in pages.
 ///
-/// `before` and `after` are numbers `n` of the caller's log. Without `after`, the page has the
-/// newest messages that match. A search in a long log may return few or no messages although there
-/// are more: continue with `next` while `more` is `true`.
+/// A page can be short or empty: continue with `next` while `more` is `true`.
 #[utoipa::path(
     get,
     path = "/v1/messages",
@@ -502,9 +490,8 @@ pub(super) async fn search(
 
 /// Reads the messages of a group in the group's own order, in pages. Only for members.
 ///
-/// The order is the same for all members. A member sees the messages sent after the member joined.
-/// `before`, `after`, `next` and `n` of the answer are `seq` numbers of the group, and the messages
-/// have no `n`.
+/// Members see the messages sent since they joined. `before`, `after`, `next` and `n` are the
+/// group's `seq` numbers, and the messages have no `n`.
 #[utoipa::path(
     get,
     path = "/v1/groups/{group}/messages",

@@ -39,10 +39,10 @@ pub use forms::{InvitationList, InvitationState, InvitationSummary, InvitedGroup
 /// such a group in advance.
 const GROUP_ID_CHARACTERS: usize = 21;
 
-/// Creates an invitation: a link with which people can register and join groups.
+/// Creates an invitation link, with which people register and join groups.
 ///
-/// Fails with 403 `forbidden` if the caller may not invite, or is no admin of one of the
-/// groups. Fails with 413 `too_large` if the caller has 10 open invitations.
+/// Fails with 403 `forbidden` if the caller may not invite, or is not an admin of all the groups.
+/// Fails with 413 `too_large` if the caller has 10 open invitations.
 #[utoipa::path(
     post,
     path = "/v1/invitations",
@@ -68,7 +68,7 @@ pub(super) async fn create(
     create_for(&rest, &caller.user, &bytes).await
 }
 
-/// Lists the caller's invitations, the oldest first.
+/// Lists the caller's invitations, oldest first.
 #[utoipa::path(
     get,
     path = "/v1/invitations",
@@ -83,7 +83,7 @@ pub(super) async fn list(
     list_for(&rest, &by).await
 }
 
-/// Revokes an invitation of the caller. Accounts that it has created stay.
+/// Revokes one of the caller's invitations. Accounts created with it remain.
 #[utoipa::path(
     delete,
     path = "/v1/invitations/{id}",
@@ -101,10 +101,10 @@ pub(super) async fn revoke(
     revoke_for(&rest, &by, &id).await
 }
 
-/// Describes an invitation without using it.
+/// Previews an invitation without redeeming it.
 ///
-/// Fails with 404 `not_found` for an unknown or revoked link, and with 410 `gone` if it is `used` or
-/// `expired`, as `reason` tells.
+/// Fails with 404 `not_found` for an unknown or revoked link, and with 410 `gone` if it is `used`
+/// or `expired`, as given in `reason`.
 #[utoipa::path(
     post,
     path = "/v1/invitations/preview",
@@ -127,9 +127,11 @@ pub(super) async fn preview(
 
 /// Joins the groups of an invitation with an existing account.
 ///
-/// Takes a use only if the caller lacks one of the groups. A user who has left can return until the
-/// invitation expires, without another use. Also completes a registration that was
-/// interrupted. The request can be repeated, and fails like the preview.
+/// Consumes a use only if the caller is missing from one of the groups. A user who has left can
+/// rejoin without another use, until the invitation expires. Also completes an interrupted
+/// registration. Idempotent.
+///
+/// Fails like the preview.
 #[utoipa::path(
     post,
     path = "/v1/invitations/accept",

@@ -56,7 +56,7 @@ struct DeviceChainResponse {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct ChainQuery {
-    /// `true` adds the chains that a new chain, an undo or the deletion of the account has ended.
+    /// `true` adds the chains ended by a new chain, an undo or the account's deletion.
     #[param(value_type = Option<bool>)]
     ended: Option<String>,
 }
@@ -81,7 +81,7 @@ struct AppendToChainRequest<'a> {
 /// Key packages of a device (MLS, RFC 9420).
 #[derive(Deserialize, ToSchema)]
 struct ReplaceKeysRequest<'a> {
-    /// Packages that are given out once each: at most 32, in Base64, of at most 4 KiB.
+    /// Packages that are handed out once each: at most 32, in Base64, of at most 4 KiB.
     #[serde(borrow)]
     #[schema(value_type = Vec<String>, max_items = 32)]
     single: Option<&'a RawValue>,
@@ -90,18 +90,18 @@ struct ReplaceKeysRequest<'a> {
     #[schema(value_type = String)]
     last: Option<&'a RawValue>,
     /// Package with a longer lifetime, for times when the others have expired. Send it only if the
-    /// supply of the device has the field `long`. An upload without it deletes the stored one.
+    /// response to `GET` has the field `long`. An upload without it deletes the stored one.
     #[serde(borrow)]
     #[schema(value_type = Option<String>)]
     long: Option<&'a RawValue>,
     /// `2` if the device leaves out bots that only write. The default is `1`. Send it only if the
-    /// supply of the device has the field `format`.
+    /// response to `GET` has the field `format`.
     #[serde(borrow)]
     #[schema(value_type = Option<u8>, minimum = 1, maximum = 2)]
     format: Option<&'a RawValue>,
 }
 
-/// Supply of key packages of a device.
+/// Remaining key packages of a device.
 #[derive(Serialize, ToSchema)]
 struct KeysLeftResponse {
     /// Number of packages that were not given out.
@@ -127,14 +127,14 @@ struct KeysLeftResponse {
     digests: Option<Vec<String>>,
 }
 
-/// Query parameters of the supply.
+/// Query parameters of the key package count.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Extras {
-    /// `true` adds the cluster clock to the answer, for the lifetimes of new packages.
+    /// `true` adds the cluster time, for the lifetimes of new packages.
     #[param(value_type = Option<bool>)]
     time: Option<String>,
-    /// `true` adds the hashes of the packages, so that the device can check that it has their keys.
+    /// `true` adds the SHA-256 of each stored package, to check against the device's keys.
     #[param(value_type = Option<bool>)]
     digests: Option<String>,
 }
@@ -164,8 +164,8 @@ struct DeviceKey {
 
 /// Returns the device chain of a user.
 ///
-/// The chain lists the devices that can read the user's encrypted messages. Verify its signatures,
-/// and compare it with the chain that you know. The chain of a user without keys is empty.
+/// Verify the signatures, and compare the chain with your stored copy. A user without keys has an
+/// empty chain.
 #[utoipa::path(
     get,
     path = "/v1/users/{user}/devices",
@@ -196,13 +196,14 @@ pub(super) async fn chain(
 
 /// Appends an entry to the caller's device chain.
 ///
-/// The entry adds or removes a device. Fails with 409 `conflict` if another device has changed the
-/// chain: load it, and create the entry again. Fails with 400 `bad_request` if a signature is
-/// missing or wrong. Without `spares: true`, an entry that ends a spare key is refused with the
-/// reason `spares`. The removal of a dormant device ends its push subscription.
+/// After 409 `conflict`, reload the chain and create the entry again. Removing a dormant device
+/// ends its push subscription.
 ///
-/// If a token that is renewed or older than ten minutes begins a new chain, a spare key of the
-/// replaced one can undo that for 14 days.
+/// If the token was renewed or is older than ten minutes, a spare key of the replaced chain can
+/// undo a new chain for 14 days.
+///
+/// Fails with 400 `bad_request` if a signature is missing or wrong. An entry that ends a spare key
+/// needs `spares: true`, or is refused with the reason `spares`.
 #[utoipa::path(
     post,
     path = "/v1/devices",
@@ -265,8 +266,9 @@ pub(super) async fn append(
 
 /// Replaces the key packages of one of the caller's devices.
 ///
-/// Others need a package to send the device its first encrypted message. They get only packages of
-/// devices in the device chain. Fails with 403 `forbidden` if the access token names another device.
+/// Nodes hand out only the packages of devices in the device chain.
+///
+/// Fails with 403 `forbidden` if the access token names another device.
 #[utoipa::path(
     put,
     path = "/v1/devices/{device}/keys",
@@ -317,7 +319,7 @@ pub(super) async fn replace(
     operation_id = "count_keys",
     tag = "keys",
     params(("device" = Device, Path, description = "Name of the device.", example = "phone"), Extras),
-    responses((status = 200, description = "The supply of packages.", body = KeysLeftResponse)),
+    responses((status = 200, description = "The remaining packages.", body = KeysLeftResponse)),
 )]
 pub(super) async fn left(
     State(rest): State<Arc<Rest>>,
@@ -344,15 +346,13 @@ pub(super) async fn left(
         .into_response())
 }
 
-/// Takes one key package of each device of a user.
+/// Claims one key package for each device of a user.
 ///
-/// Needed for the first encrypted message to these devices. Each package is given out once. When a
-/// device has none left, its last package is given out repeatedly. Each package comes with the
-/// device's `long` one. If the user is the caller, the device of the access token is left out. A
-/// user without keys, or who does not exist, has no packages.
+/// Each `single` package is handed out once, then `last` is used. `long` is always included. The
+/// caller's own device is omitted. An unknown user has no packages.
 ///
-/// A caller who has had two packages of an upload leaves the last three to others, and gets the
-/// last package instead. A blocked caller always gets the last package.
+/// A caller who has claimed two packages of an upload gets `last` instead of the final three. A
+/// blocked caller always gets `last`.
 #[utoipa::path(
     post,
     path = "/v1/users/{user}/keys",

@@ -32,7 +32,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 pub struct NewLink {
     /// Secret of the link.
     pub secret: String,
-    /// Address of the web chat with the secret, for people.
+    /// Shareable URL of the web chat with the secret.
     pub url: String,
     /// QR code of `url` without its border: a text for each row, with `1` for dark and `0` for light.
     pub qr: Vec<String>,

@@ -33,16 +33,16 @@ const DEVICE: &str = "http";
 /// Message to send.
 #[derive(Deserialize, ToSchema)]
 struct SendMessageRequest<'a> {
-    /// Recipient: `u:<user>` for a user, `g:<group>` for a group.
+    /// Recipient: `u:<user>` or `g:<group>`.
     #[serde(borrow)]
     #[schema(value_type = Conv)]
     to: Option<&'a RawValue>,
-    /// Id that makes a retry safe. Without it and without an `Idempotency-Key` header, the server
-    /// chooses one, and a retry sends the message again.
+    /// Idempotency key. Without it and without an `Idempotency-Key` header, the server chooses one,
+    /// and a retry sends a duplicate.
     #[serde(borrow)]
     #[schema(value_type = Option<schemas::Cid>)]
     cid: Option<&'a RawValue>,
-    /// Type of the body, such as `text`, which is the default.
+    /// Type of the body. Default: `text`.
     #[serde(borrow)]
     #[schema(value_type = Option<schemas::Kind>)]
     kind: Option<&'a RawValue>,
@@ -50,12 +50,12 @@ struct SendMessageRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = schemas::MessageBody)]
     body: Option<&'a RawValue>,
-    /// Id of the message that this message replies to.
+    /// Id of the message being replied to.
     #[serde(borrow)]
     #[schema(value_type = Option<Mid>)]
     reply_to: Option<&'a RawValue>,
-    /// Additional data of the client, which the server delivers unchanged: a JSON object of at most
-    /// 1 KiB and 16 levels, without repeated keys.
+    /// Client metadata, delivered unchanged: a JSON object of at most 1 KiB and 16 levels, without
+    /// duplicate keys.
     #[serde(borrow)]
     #[schema(value_type = Option<Object>)]
     client: Option<&'a RawValue>,
@@ -63,7 +63,7 @@ struct SendMessageRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<u32>, minimum = 5, maximum = 2_592_000)]
     ttl_s: Option<&'a RawValue>,
-    /// Whether sleeping devices of the recipient get a push notification at once.
+    /// Whether offline devices get a push notification immediately.
     #[serde(borrow)]
     #[schema(value_type = Option<bool>)]
     urgent: Option<&'a RawValue>,
@@ -72,29 +72,28 @@ struct SendMessageRequest<'a> {
 /// Stored message.
 #[derive(Serialize, ToSchema)]
 struct SendMessageResponse {
-    /// Id that the server gave to the message.
+    /// Id that the server assigned to the message.
     #[schema(value_type = Mid)]
     mid: String,
     /// Id of the request, or the one that the server has chosen.
     #[schema(value_type = schemas::Cid)]
     cid: String,
-    /// Number of the message: in the order of messages from the caller to this user, or in the
-    /// order of the group.
+    /// Sequence number among the caller's messages to this user, or in the group.
     seq: u64,
     /// Time at which the server accepted the message, in milliseconds since the Unix epoch.
     at: u64,
-    /// `true` if an earlier request with the same `cid` had stored the message. All other fields
-    /// then repeat its answer.
+    /// Whether the `cid` was already stored. The other fields then have their original values.
     dup: bool,
 }
 
 /// Sends a message to a user or a group.
 ///
-/// The answer comes after a majority of replicas has the message on disk. A retry within 30 days
-/// with the same `cid`, on any node, returns the first answer and sends nothing. A request with the
-/// same `cid` but another `to`, `kind` or `body` fails with 409 `conflict`. Fails with 403
-/// `blocked` if the recipient has blocked the caller, and with 507 `mailbox_full` if too many
-/// undelivered messages wait for the recipient.
+/// Responds once a majority of replicas has the message on disk. For 30 days, a retry with the same
+/// `cid` on any node returns the original response and sends nothing.
+///
+/// Fails with 409 `conflict` if the `cid` was used with another `to`, `kind` or `body`. Fails with
+/// 403 `blocked` if the recipient has blocked the caller, and with 507 `mailbox_full` if the
+/// recipient's mailbox is full.
 #[utoipa::path(
     post,
     path = "/v1/messages",

@@ -302,10 +302,11 @@ fn sockets() -> OpenApiRouter<Upgrade> {
 
 /// Opens a WebSocket connection.
 ///
-/// Supported subprotocols are `rookery.v1.json` (the default) and `rookery.v1.msgpack`. The first
-/// frame of the client authenticates the connection, so this request needs no token.
-/// `/v1/asyncapi.json` describes all frames; `/v1/docs/protocol` explains them. A request without
-/// the WebSocket upgrade headers is refused with 426.
+/// The subprotocol is `rookery.v1.json` (default) or `rookery.v1.msgpack`. The client's first frame
+/// authenticates the connection.
+///
+/// Fails with 426 without the upgrade headers. `/v1/asyncapi.json` describes all frames, and
+/// `/v1/docs/protocol` explains them.
 #[utoipa::path(
     get,
     path = "/v1/socket",

@@ -21,7 +21,7 @@ use crate::protocol::schemas::Mid;
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Scope {
-    /// Always `true`: the message is erased for all users.
+    /// Must be `true`.
     #[param(value_type = String, required = true, pattern = "^true$", example = "true")]
     everyone: Option<String>,
 }
@@ -51,9 +51,8 @@ pub(super) async fn one(
 
 /// Erases a message for everyone.
 ///
-/// All copies lose `kind`, `body`, `reply_to` and `client`, and have `erased` instead. Connected
-/// devices get the event `erased`. Authors can erase a message for a limited time, 48 hours by
-/// default, and admins all messages of their group. A repeated request has no effect.
+/// All copies lose their content, and devices get an `erased` event. Authors can erase a message
+/// for 48 hours by default, and admins any message in their group. Idempotent.
 #[utoipa::path(
     delete,
     path = "/v1/messages/{mid}",

@@ -39,11 +39,12 @@ pub(super) use forms::{NewPasskey, PasskeyAssertion, PasskeySummary, assertion, 
 /// COSE ids of EdDSA, ES256 and RS256.
 const ALGORITHMS: [i32; 3] = [-8, -7, -257];
 
-/// Returns a challenge for `navigator.credentials`, valid once and for 10 minutes on any node.
+/// Returns a single-use challenge for `navigator.credentials`, valid for 10 minutes on any node.
 ///
-/// The purpose `add` needs a token. For `register` and `reset`, the call fails as the later request
-/// would, so that the authenticator stores no useless passkey. Fails with 403 `forbidden` if the
-/// cluster has passkeys disabled.
+/// For `register` and `reset`, fails early if the later request would fail, so that the
+/// authenticator stores no useless passkey. The purpose `add` needs a token.
+///
+/// Fails with 403 `forbidden` if passkeys are disabled.
 #[utoipa::path(
     post,
     path = "/v1/passkeys/challenge",
@@ -89,10 +90,10 @@ pub(super) async fn challenge(
     }
 }
 
-/// Logs a user in with a passkey and returns an access token.
+/// Logs a user in with a passkey.
 ///
-/// Fails with 403 `forbidden`, and `reason` tells why: the passkey is `unknown`, the challenge is
-/// `used` or `expired`, or the answer is `invalid`. A locked account gets 403 without a reason.
+/// Fails with 403 `forbidden`, and `reason` says why: the passkey is `unknown`, the challenge is
+/// `used` or `expired`, or the response is `invalid`. A locked account gets 403 without a reason.
 #[utoipa::path(
     post,
     path = "/v1/passkeys/login",
@@ -146,9 +147,9 @@ pub(super) async fn list(
 
 /// Adds a passkey to the caller's account. Requires the password or another passkey.
 ///
-/// A stolen token alone therefore cannot add a passkey. Fails with 403 `forbidden` for a wrong
-/// password or proof, and for a user of an external issuer. Fails with 413 `too_large` if the user
-/// has 16 passkeys.
+/// Fails with 403 `forbidden` for a wrong password or proof, and for a user of an external issuer.
+/// Fails with 413 `too_large` if the user has 16 passkeys. A stolen token alone cannot add a
+/// passkey.
 #[utoipa::path(
     post,
     path = "/v1/passkeys",
@@ -188,8 +189,10 @@ pub(super) async fn add(
 
 /// Removes a passkey of the caller. Access tokens stay valid.
 ///
-/// Fails with 409 `conflict` if the passkey is the caller's last way to log in. If the token is
-/// renewed or older than ten minutes, a login with the passkey within 14 days undoes the removal.
+/// If the token was renewed or is older than ten minutes, a login with the passkey within 14 days
+/// undoes the removal.
+///
+/// Fails with 409 `conflict` if the passkey is the caller's last login method.
 #[utoipa::path(
     delete,
     path = "/v1/passkeys/{id}",

@@ -33,7 +33,7 @@ use crate::protocol::schemas::{AddedBy, SeenBy, User};
 /// New profile values. Missing fields keep their value.
 #[derive(Deserialize, ToSchema)]
 struct UpdateProfileRequest<'a> {
-    /// Display name: at most 128 bytes, not blank. An empty string removes the display name.
+    /// Display name: at most 128 bytes, not blank. An empty string removes it.
     #[serde(borrow)]
     #[schema(
         value_type = Option<String>,
@@ -41,12 +41,12 @@ struct UpdateProfileRequest<'a> {
         pattern = "^([^\\x00-\\x1f\\x7f-\\x9f]*[^\\s\\x00-\\x1f\\x7f-\\x9f][^\\x00-\\x1f\\x7f-\\x9f]*)?$",
     )]
     name: Option<&'a RawValue>,
-    /// Description: at most 512 bytes. An empty string removes the description.
+    /// Description: at most 512 bytes. An empty string removes it.
     #[serde(borrow)]
     #[schema(value_type = Option<String>, max_length = 512, pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]*$")]
     about: Option<&'a RawValue>,
-    /// Avatar, for example the address of a picture: at most 1 KiB. The server does not interpret
-    /// the value. An empty string removes the avatar.
+    /// Avatar, such as a picture's URL: at most 1 KiB, opaque to the server. An empty string
+    /// removes it.
     #[serde(borrow)]
     #[schema(value_type = Option<String>, max_length = 1024, pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]*$")]
     avatar: Option<&'a RawValue>,
@@ -63,7 +63,7 @@ struct UpdateSettingsRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<AddedBy>)]
     group_add: Option<&'a RawValue>,
-    /// Whether other users learn that the caller has read their messages.
+    /// Whether the caller sends read receipts.
     #[serde(borrow)]
     #[schema(value_type = Option<bool>)]
     read_receipts: Option<&'a RawValue>,
@@ -104,7 +104,7 @@ struct SettingsResponse {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<AddedBy>, nullable = false)]
     group_add: Option<&'static str>,
-    /// Whether other users learn that the caller has read their messages. Missing for `true`.
+    /// Whether the caller sends read receipts. Missing for `true`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     read_receipts: Option<bool>,
@@ -130,8 +130,9 @@ pub(super) fn calls() -> OpenApiRouter<Arc<Rest>> {
 
 /// Returns the profile of a user.
 ///
-/// If the user has blocked the caller, the profile has only the display name. Fails with 404
-/// `not_found` if the user does not exist.
+/// If the user has blocked the caller, the profile has only the display name.
+///
+/// Fails with 404 `not_found` if the user does not exist.
 #[utoipa::path(
     get,
     path = "/v1/users/{user}/profile",
@@ -169,8 +170,8 @@ pub(super) async fn profile(
 
 /// Changes the caller's profile.
 ///
-/// Missing fields keep their value, an empty string removes a value. A repeated request changes
-/// nothing. Other users may see the previous display name for half a minute.
+/// Omitted fields are unchanged, and an empty string removes a value. Others may see the previous
+/// display name for 30 seconds.
 #[utoipa::path(
     patch,
     path = "/v1/profile",
@@ -211,8 +212,9 @@ pub(super) async fn settings(
 
 /// Changes the caller's privacy settings.
 ///
-/// The request needs at least one field. A repeated request changes nothing. Ten changes are
-/// possible at once, then one per second (429 `rate_limited`).
+/// Requires at least one field. Idempotent.
+///
+/// Fails with 429 `rate_limited` beyond a burst of 10 changes, then 1 per second.
 #[utoipa::path(
     patch,
     path = "/v1/settings",
@@ -260,10 +262,10 @@ pub(super) async fn blocked(
 
 /// Blocks a user.
 ///
-/// One-to-one messages of a blocked user to the caller are refused with `blocked`, and the blocked
-/// user sees the caller as offline. The blocked user cannot add the caller to groups. Messages in
-/// common groups still arrive, but cause no notification. A repeated request has no effect.
-/// A user can block at most 1,000 others (413 `too_large`).
+/// The blocked user cannot message the caller directly, see the caller online, or add the caller to
+/// groups. Messages in shared groups still arrive, without a notification. Idempotent.
+///
+/// Fails with 413 `too_large` beyond 1,000 blocked users.
 #[utoipa::path(
     put,
     path = "/v1/blocked/{user}",
@@ -289,8 +291,7 @@ pub(super) async fn block(
 
 /// Unblocks a user.
 ///
-/// Messages that were refused in the meantime are not delivered later. Unblocking a user who is not
-/// blocked has no effect.
+/// Idempotent. Messages refused during the block are not delivered.
 #[utoipa::path(
     delete,
     path = "/v1/blocked/{user}",

@@ -26,16 +26,15 @@ struct PresenceResponse {
     /// Whether a device of the user is connected.
     online: bool,
     /// Time at which a device of the user was last connected, in milliseconds since the Unix epoch,
-    /// exact to 30 seconds. `null` if the time is unknown or hidden from the caller.
+    /// accurate to 30 seconds. `null` if the time is unknown or hidden from the caller.
     #[schema(required = true)]
     last_seen_ms: Option<u64>,
 }
 
 /// Returns whether a user is online, and when the user was last online.
 ///
-/// If privacy settings or blocking hide the status from the caller, the answer is `online: false`
-/// and `last_seen_ms: null`. Callers who hide their own status from all users get this answer for
-/// all other users. For continuous updates, use the WebSocket request `watch`.
+/// A hidden status appears as `online: false` and `last_seen_ms: null`. For live updates, use
+/// `watch` on the WebSocket.
 #[utoipa::path(
     get,
     path = "/v1/users/{user}/presence",

@@ -64,8 +64,10 @@ impl Previews {
 
 /// Fetches the preview of a web page.
 ///
-/// The node neither stores nor logs the address. The answer is `not_found` if the page is not public,
-/// has no title or takes more than 5 seconds, and on a server without `http.previews`.
+/// The node neither stores nor logs the URL.
+///
+/// Fails with `not_found` if the page is not public, has no title or takes more than 5 seconds, and
+/// on a server without `http.previews`.
 #[utoipa::path(
     post,
     path = "/v1/previews",

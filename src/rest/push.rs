@@ -91,7 +91,7 @@ impl Rest {
     }
 }
 
-/// Lists the conversations about which the caller's browsers get no notifications.
+/// Lists the caller's muted conversations.
 #[utoipa::path(
     get,
     path = "/v1/push/mutes",
@@ -110,10 +110,10 @@ pub(super) async fn mutes(
     Ok(Json(MutesResponse { until, except_mentions }))
 }
 
-/// Stops or resumes the notifications of all the caller's browsers about conversations.
+/// Mutes or unmutes conversations for all the caller's browsers.
 ///
-/// Other conversations stay as they are. Calls of a muted person still ring. The operator's own push
-/// service is notified in any case. An ended mute counts for the limit until it is removed.
+/// Calls from a muted person still ring, and the operator's own push service is always notified. An
+/// expired mute counts against the limit until it is removed.
 #[utoipa::path(
     patch,
     path = "/v1/push/mutes",
@@ -169,16 +169,16 @@ fn groups_among(
 
 /// Reports that a browser has announced all unread conversations after a push.
 ///
-/// From its first report on, a browser that stops reporting gets fewer pushes about busy groups.
-/// The report is no receipt, and does not change the caller's presence. It has no effect for a device
-/// without a push subscription, or below level 6.
+/// A browser that has reported once and then stops gets fewer pushes about busy groups. The report
+/// is not a receipt, and does not affect presence. Ignored without a push subscription, or until a
+/// cluster upgrade is complete.
 #[utoipa::path(
     post,
     path = "/v1/push/looks",
     operation_id = "report_look",
     tag = "push",
     request_body(content = ReportLookRequest, example = json!({"device": "phone"})),
-    responses((status = 204, description = "The node has taken the report.")),
+    responses((status = 204, description = "The node has accepted the report.")),
 )]
 pub(super) async fn look(
     State(rest): State<Arc<Rest>>,
@@ -205,7 +205,9 @@ fn position(n: &RawValue, epoch: Option<&RawValue>) -> Result<(Epoch, Number), P
 
 /// Sends a test notification to a browser.
 ///
-/// The browser gets `{"user":…,"kind":"test"}`. Without Web Push, the answer is `not_found`.
+/// The browser gets `{"user":…,"kind":"test"}`.
+///
+/// Fails with `not_found` if Web Push is disabled.
 #[utoipa::path(
     post,
     path = "/v1/push/test",

@@ -24,12 +24,12 @@ use crate::rest::Rest;
 use crate::rest::authentication::Authenticated;
 use forms::{CreateReportRequest, NewReport, ReportDetails, ReportSummary};
 
-/// Reports a user or a group to the operator.
+/// Reports a user or a group to the operator. Requires `cid` or an `Idempotency-Key` header.
 ///
-/// The operator can read the comment, the given messages and their files: tell the user so before
-/// sending. The reported side is not told. A report is kept until the operator closes it, for at
-/// most 90 days. A retry with the same `cid` stores nothing new. A user can have 100 open reports,
-/// with 512 KiB in all.
+/// The operator can read the comment, the messages and their files: tell the user before sending.
+/// The reported party is not notified. A report is kept until it is closed, for at most 90 days.
+///
+/// Fails with 413 `too_large` beyond 100 open reports or 512 KiB per user.
 #[utoipa::path(
     post,
     path = "/v1/reports",

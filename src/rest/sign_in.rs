@@ -12,7 +12,7 @@ use super::Rest;
 use crate::auth::SignOn;
 use crate::config::Inviters;
 
-/// Ways to get an account and to log in.
+/// Available registration and login methods.
 #[derive(Serialize, ToSchema)]
 pub(super) struct SignInOptions {
     /// Whether everyone can create an account, without an invitation.
@@ -45,7 +45,7 @@ pub(super) struct SignInOptions {
 /// Settings of single sign-on.
 #[derive(Serialize, ToSchema)]
 struct SsoOptions {
-    /// Name of the identity provider for people.
+    /// Display name of the identity provider.
     label: String,
 }
 
@@ -56,7 +56,7 @@ struct PasskeyOptions {
     domain: String,
 }
 
-/// Returns the ways to get an account and to log in.
+/// Returns the available registration and login methods.
 #[utoipa::path(
     get,
     path = "/v1/sign-in",

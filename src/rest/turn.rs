@@ -84,10 +84,11 @@ impl Turn {
     }
 }
 
-/// Returns credentials for the relay of calls.
+/// Returns credentials for the call relay.
 ///
-/// Devices that cannot connect directly use the operator's TURN server as a relay. Request new
-/// credentials for each call. Without a TURN server, the answer is `not_found`.
+/// Request new credentials for each call.
+///
+/// Fails with `not_found` if the operator runs no TURN server.
 #[utoipa::path(
     get,
     path = "/v1/turn",

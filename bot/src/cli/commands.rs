@@ -22,16 +22,16 @@ pub(super) struct SendOptions {
     /// Title of a group, @NAME of a person, or a chat id.
     #[arg(allow_negative_numbers = true)]
     chat: String,
-    /// Text, or caption of the file. Without a text and a file, or with `-`, standard input is read.
-    /// Put `--` before a text that can begin with a dash.
+    /// Text, or caption of the file. Read from standard input if it is `-`, or if neither a text
+    /// nor a file is given. Put `--` before a text that may begin with a dash.
     text: Vec<String>,
     /// File to send.
     #[arg(long, value_name = "PATH")]
     file: Option<PathBuf>,
-    /// Name of this message. A repeated command with the same name and chat sends nothing.
+    /// Idempotency key. A retry with the same key and chat sends nothing.
     #[arg(long)]
     id: Option<String>,
-    /// Time to wait for the server, up to a day. After it, the message stays in the queue.
+    /// Time to wait for the server, up to a day. After a timeout, the message stays queued.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(..=86_400))]
     wait: u64,
     /// Print help.
@@ -54,7 +54,7 @@ pub(super) struct Trust {
     /// Safety number of the person's new keys, as the person sees it in the chat with the bot.
     #[arg(conflicts_with = "undo")]
     number: Vec<String>,
-    /// End the person's hook, and the right to command the bot without a common group.
+    /// Revoke the person's hook, and their permission to command the bot without a shared group.
     #[arg(long)]
     undo: bool,
 }

@@ -18,7 +18,8 @@ use folder::Folder;
 
 /// Sends and receives end-to-end encrypted messages for scripts, alerts and Telegram bots.
 ///
-/// The encryption ends at this program. Everybody who controls its machine reads what the bot reads.
+/// This program is an end of the encryption. Anyone who controls its machine can read what the bot
+/// reads.
 #[derive(Parser)]
 #[command(name = "rookery-bot", version, after_help = EXAMPLES)]
 struct Arguments {
@@ -40,11 +41,11 @@ Exit codes: 0 done, 1 failed, 2 wrong arguments, 75 the message waits in the que
 
 #[derive(Subcommand)]
 enum Command {
-    /// Use the link from "Add a bot": get the account, and create its keys.
+    /// Redeem the link from "Add a bot", and create the bot's keys.
     Join(join::Join),
     /// Send a text or a file.
     Send(commands::SendOptions),
-    /// Offer hooks and Telegram's Bot API over HTTP.
+    /// Serve hooks and Telegram's Bot API over HTTP.
     Serve(serve::Serve),
     /// Print the chats with their ids and hooks, and the token for Telegram's API.
     Chats(commands::Chats),

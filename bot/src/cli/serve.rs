@@ -23,12 +23,12 @@ pub(super) struct Serve {
     /// Do not print the addresses, which contain secrets. `rookery-bot chats` prints them.
     #[arg(long)]
     quiet: bool,
-    /// Give programs `voice`, `video`, `audio` and `location`, and not `document` and `text`. The
-    /// folder keeps the choice [at first: on, or off for a bot of version 0.4.0].
+    /// Deliver `voice`, `video`, `audio` and `location` updates instead of `document` and `text`.
+    /// The choice is saved [initially on, or off for a bot created by version 0.4.0].
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     media_updates: Option<bool>,
-    /// Drop updates that are older than 24 hours. The folder keeps the choice [at first: on, or off
-    /// for a bot of version 0.4.0].
+    /// Drop updates that are older than 24 hours. The choice is saved [initially on, or off for a
+    /// bot created by version 0.4.0].
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     update_expiry: Option<bool>,
 }

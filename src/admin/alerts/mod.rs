@@ -74,7 +74,7 @@ struct Progress {
     postponed: Option<(String, Ledger)>,
 }
 
-/// Answer of `GET /admin/alerts`.
+/// Response to `GET /admin/alerts`.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct AlertsView {
     /// Names of the users who get the alerts.
@@ -240,7 +240,7 @@ async fn list(State(alerts): State<Arc<Alerts>>) -> Result<Json<AlertsView>, Pro
     Ok(Json(AlertsView { users }))
 }
 
-/// Sends a user the problems of the cluster as messages, and a first message at once.
+/// Subscribes a user to cluster alerts as chat messages, and sends a first one immediately.
 #[utoipa::path(
     put,
     path = "/admin/alerts/{user}",
@@ -272,7 +272,7 @@ async fn add(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Ends the alerts for a user.
+/// Unsubscribes a user from the alerts.
 #[utoipa::path(
     delete,
     path = "/admin/alerts/{user}",

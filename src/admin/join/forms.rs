@@ -28,12 +28,12 @@ pub struct NodeInvitationRequest {
     pub replaces: Option<String>,
 }
 
-/// Answer of `POST /admin/nodes/invitations`.
+/// Response to `POST /admin/nodes/invitations`.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct NodeInvitation {
     /// Value for `rookery setup --join`.
     pub token: String,
-    /// End of the token, in milliseconds since the Unix epoch.
+    /// Expiry of the token, in milliseconds since the Unix epoch.
     pub expires_at: u64,
 }
 

@@ -222,9 +222,9 @@ fn record(event: &str, result: Result<(), &Problem>, machine: Option<&str>) {
     audit::record(Event { by: "operator", event, result, machine, ..Event::default() });
 }
 
-/// Creates a token with which one machine joins the cluster within an hour.
+/// Creates a join token for one machine, valid for an hour.
 ///
-/// `replaces` names a lost node whose place the machine takes.
+/// `replaces` names a lost node that the machine replaces.
 #[utoipa::path(
     post,
     path = "/admin/nodes/invitations",

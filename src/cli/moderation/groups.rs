@@ -41,10 +41,10 @@ enum Command {
     Admin(Member),
     /// Remove a member from a group.
     ///
-    /// After the last admin, the member who has joined first becomes an admin.
+    /// If the last admin is removed, the longest-standing member becomes an admin.
     #[command(after_help = "Example: rookery groups remove XEQFQBPNY8S2KN2NMB33Y7 eve")]
     Remove(Member),
-    /// Close a group: remove all members and end its link. This cannot be undone.
+    /// Close a group: remove all members and revoke its link. This cannot be undone.
     ///
     /// Members keep the messages that they have.
     #[command(after_help = "Example: rookery groups close XEQFQBPNY8S2KN2NMB33Y7")]
@@ -52,7 +52,7 @@ enum Command {
         /// Id of the group.
         #[arg(value_parser = typed_group)]
         group: GroupId,
-        /// Close without a question.
+        /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
     },

@@ -29,7 +29,7 @@ pub(crate) struct Options {
 
 #[derive(Subcommand)]
 enum Command {
-    /// List the open reports, the oldest first. This is the default.
+    /// List the open reports, oldest first. This is the default.
     #[command(after_help = "Example: rookery reports list")]
     List,
     /// Show a report with the messages that the reporter has revealed.

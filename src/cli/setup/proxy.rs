@@ -12,7 +12,7 @@ const NAME: &str = "chat.example.org";
 /// Address of the node in the examples.
 const NODE: &str = "127.0.0.1:8080";
 
-/// Program in front of the node.
+/// Reverse proxy in front of the node.
 #[derive(Clone, Copy, ValueEnum)]
 pub(super) enum Proxy {
     Caddy,

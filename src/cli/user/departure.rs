@@ -22,7 +22,7 @@ pub(super) struct Offboard {
     /// longest-standing member].
     #[arg(long, value_name = "USER")]
     groups_to: Option<String>,
-    /// Offboard without a question.
+    /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
 }
@@ -32,11 +32,11 @@ pub(super) struct Offboard {
 pub(super) struct Delete {
     /// Name of the user.
     user: String,
-    /// Also delete all files that only this user has uploaded. Recipients cannot load them again.
-    /// Save the files of open reports first.
+    /// Also delete all files that only this user has uploaded. Recipients cannot download them
+    /// again. Save the files of open reports first.
     #[arg(long)]
     files: bool,
-    /// Delete without a question.
+    /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
 }

@@ -10,19 +10,19 @@ const PULL_MAX: u16 = 256;
 incoming! {
     /// Position up to which the client has stored the log.
     pub(super) struct AckRequest {
-        /// Number of the newest entry that the client has stored.
+        /// Number of the newest stored entry.
         pub n: u64 = field::whole,
     }
 
     /// Optional acknowledgement.
     pub(super) struct PingRequest {
-        /// Number of the newest entry that the client has stored. Has the same effect as `ack`.
+        /// Number of the newest stored entry. Acts as an `ack`.
         pub n: Option<u64> = optional(field::whole),
     }
 
     /// Range of log entries to send again.
     pub(crate) struct PullRequest {
-        /// Number of the entry before the first requested entry; 0 for the start of the log.
+        /// Number of the entry before the first one requested, or 0 for the start of the log.
         pub after: u64 = field::whole,
         /// Maximum number of entries, 1 to 256. Default: 256.
         #[schema(minimum = 1, maximum = 256)]
@@ -39,7 +39,7 @@ fn read_limit(field: Field<'_>) -> Result<u16, Error> {
 outgoing! {
     /// End of the entries that were waiting when the client logged in.
     pub(super) struct CatchUpPosition {
-        /// Number of the newest entry that the client has received.
+        /// Number of the newest entry sent to the client.
         pub n: u64,
     }
 

@@ -20,8 +20,8 @@ incoming! {
 
     /// Push subscription of the client's browser.
     pub(super) struct SubscribeRequest {
-        /// JSON text of the browser's `PushSubscription`: at most 2 KiB. An empty string ends the
-        /// subscription. Without this field, the request changes nothing.
+        /// The browser's `PushSubscription` as JSON text, at most 2 KiB. An empty string
+        /// unsubscribes. If omitted, nothing changes.
         #[schema(max_length = 2048)]
         pub subscription: Option<Box<str>> =
             optional(field::limited_text::<SUBSCRIPTION_BYTES_MAX>),
@@ -36,7 +36,7 @@ outgoing! {
     /// Key of the server for push subscriptions.
     pub(super) struct SubscribeResponse<'a> {
         /// Public key in base64url, for `applicationServerKey` of `PushManager.subscribe`. Missing
-        /// if the server sends no notifications to browsers.
+        /// if Web Push is disabled.
         #[schema(nullable = false)]
         pub key: Option<&'a str>,
     }
@@ -51,7 +51,7 @@ outgoing! {
     struct DeviceStatus<'a> {
         /// Name of the device.
         device: &'a DeviceId as Device,
-        /// Name of the device for people. Missing if no login has given one.
+        /// Display name of the device, if a login has set one.
         #[schema(nullable = false)]
         label: Option<&'a str> as Option<DeviceLabel>,
         /// Time of the device's last activity, in milliseconds since the Unix epoch.

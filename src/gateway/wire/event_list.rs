@@ -37,7 +37,7 @@ const fn numbered<D: ToSchema>(name: &'static str, text: &'static str) -> Event 
 pub(crate) const EVENTS: &[Event] = &[
     event::<Greeting>(
         "hello",
-        "Greets the client with the limits of the connection. First frame of every connection.",
+        "Announces the limits of the connection. First frame of every connection.",
     ),
     event::<CatchUpPosition>(
         "caught_up",
@@ -56,7 +56,7 @@ pub(crate) const EVENTS: &[Event] = &[
     ),
     event::<TypingStatus>(
         "typing",
-        "Reports that another user types a message, or has stopped.\n\n\
+        "Reports that another user is typing, or has stopped.\n\n\
          Without a new event for 10 seconds, assume that the user has stopped.",
     ),
     event::<DeviceSignal>(
@@ -76,9 +76,9 @@ pub(crate) const EVENTS: &[Event] = &[
     ),
     event::<ShutdownNotice>(
         "goaway",
-        "Announces that the node shuts down, or cannot serve its clients well.\n\n\
-         Reconnect after `wait_ms`, preferably to `url`. \
-         The server then closes the connection with code 4001.",
+        "Announces that the node is shutting down, or cannot serve its clients well.\n\n\
+         Reconnect after `wait_ms`, preferably to `url`. The server then closes the connection \
+         with code 4001.",
     ),
     numbered::<Message>("message", "Delivers a message to the user."),
     numbered::<SentMessage>(
@@ -97,7 +97,7 @@ pub(crate) const EVENTS: &[Event] = &[
     ),
     numbered::<NoContent>(
         "none",
-        "Takes the place of an event that is not for this device, so that the numbers have no gap.",
+        "Replaces an event that is not for this device, so that the numbers have no gap.",
     ),
     numbered::<GroupChange>(
         "group",
@@ -113,7 +113,7 @@ pub(crate) const EVENTS: &[Event] = &[
     numbered::<ExpiredMessage>(
         "expired",
         "Reports that a message of the user was deleted before delivery.\n\n\
-         The server deletes a message that no device of the recipient has received within the storage time, by \
-         default 30 days.",
+         The server deletes a message that no device of the recipient has received within the \
+         retention period, by default 30 days.",
     ),
 ];

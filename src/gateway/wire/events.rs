@@ -124,10 +124,10 @@ outgoing! {
         message: &'a str,
         /// Whether the same request can succeed later.
         retry: bool,
-        /// Time to wait before a retry, in milliseconds. Missing if no time is known.
+        /// Delay before a retry, in milliseconds, if known.
         #[schema(nullable = false)]
         retry_after_ms: Option<u64>,
-        /// Name of the limit that was reached, such as `stored_bytes`. Missing in other errors.
+        /// Name of the exceeded limit, such as `stored_bytes`, if any.
         #[schema(nullable = false)]
         limit: Option<&'a str>,
     }

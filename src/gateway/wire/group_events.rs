@@ -83,8 +83,8 @@ group_changes! {
         #[schema(nullable = false)]
         link: Option<bool>,
     }
-    /// The `users` have joined. A user who joined by the group's link is `by` and the only one of
-    /// `users`. Otherwise `by` is an admin.
+    /// The `users` have joined. `by` is the admin who added them, or the user who joined by the
+    /// group's link.
     #[schema(title = "GroupMembersAdded")]
     Added = "added" {
         /// Title of the group.

@@ -31,7 +31,7 @@ pub(crate) enum GroupBody {
 outgoing! {
     /// Id of the created group.
     pub(super) struct CreateGroupResponse<'a> {
-        /// Id of the group. `g:` and this id together name the group's conversation.
+        /// Id of the group. Its conversation is `g:<group>`.
         group: &'a GroupId as Group,
     }
 
@@ -41,22 +41,21 @@ outgoing! {
         group: &'a GroupId as Group,
         /// Title of the group.
         title: &'a str,
-        /// Icon of the group, for example the address of a picture. Missing if the group has none.
+        /// Icon of the group, such as a picture's URL, if set.
         #[schema(nullable = false)]
         icon: Option<&'a str>,
-        /// Status text of the group. Missing if the group has none.
+        /// Status text of the group, if set.
         #[schema(nullable = false)]
         status: Option<&'a str>,
         /// Members who can post.
         post: &'a str as schemas::Posters,
-        /// `admins` if only admins can set timers, pin messages and start calls. Missing otherwise.
-        /// `"post":"admins"` implies it.
+        /// Present as `admins` if only admins can set timers, pin messages and start calls. Implied
+        /// by `"post":"admins"`.
         #[schema(nullable = false)]
         control: Option<&'a str> as Option<schemas::Posters>,
         /// Whether users can join by a link.
         link: bool,
-        /// `true` if the group has had an end-to-end encrypted message, of the kind `mls` or
-        /// `.mls`. Missing otherwise.
+        /// Present as `true` once the group has had an encrypted message (kind `mls` or `.mls`).
         #[schema(nullable = false)]
         encrypted: Option<bool>,
         /// Members of the group, longest-standing member first.
@@ -73,19 +72,17 @@ outgoing! {
         user: &'a UserId as User,
         /// Role of the member in the group.
         role: &'a str as Role,
-        /// Display name from the member's profile. Missing if the member has none, or if the
-        /// profile could not be read in time.
+        /// Display name of the member. Missing if unset, or if the profile lookup timed out.
         #[schema(nullable = false)]
         name: Option<&'a str>,
     }
 
-    /// Link by which users can join a group. Empty after the end of a link.
+    /// Join link of a group. Empty if the link was revoked.
     pub(super) struct GroupLinkResponse<'a> {
         /// Secret of the link. Missing if `on` is `false`.
         #[schema(nullable = false)]
         secret: Option<&'a str>,
-        /// Address with the secret, to share with other people. Missing unless the operator has set
-        /// `[http] group_link_url`.
+        /// Shareable URL with the secret. Requires `[http] group_link_url`.
         #[schema(nullable = false)]
         url: Option<&'a str>,
     }
@@ -116,17 +113,14 @@ outgoing! {
     struct MemberReceipt<'a> {
         /// User name of the member.
         user: &'a UserId as User,
-        /// Highest `seq` such that all messages up to and including it have reached a device of the
-        /// member.
+        /// `seq` up to which all messages have reached a device of the member.
         delivered: u64,
-        /// Highest `seq` such that the member has read all messages up to and including it.
+        /// `seq` up to which the member has read all messages.
         read: u64,
-        /// Ranges of messages that the member never received, although `delivered` and `read` pass
-        /// them. Missing if there are none.
+        /// Ranges of messages that expired before the member received them, if any.
         #[schema(nullable = false)]
         expired: Option<Vec<ExpiredRange>>,
-        /// `seq` of the event that added the member, who has got no earlier message. Missing below
-        /// level 6.
+        /// `seq` of the event that added the member. Missing until a cluster upgrade is complete.
         #[schema(nullable = false)]
         since: Option<u64>,
     }

@@ -37,12 +37,10 @@ incoming! {
     pub(crate) struct CreateGroupRequest {
         /// Title of the group.
         pub title: Box<str> as Title = read_title,
-        /// Initial members besides the caller, who always becomes a member. A group has at most
-        /// 1,024 members.
+        /// Initial members besides the caller. A group has at most 1,024 members.
         #[schema(max_items = 1024)]
         pub members: Vec<UserId> as Option<Vec<User>> = read_first_members,
-        /// Id that makes a retry safe: the same request returns the same group. Each group of a
-        /// user needs its own id.
+        /// Idempotency key, unique among the caller's groups. A retry returns the same group.
         pub cid: Cid as schemas::Cid = field::cid,
     }
 
@@ -59,11 +57,10 @@ incoming! {
         group: GroupId as Group = field::group,
         /// New title of the group.
         title: Option<Box<str>> as Option<Title> = optional(read_title),
-        /// New icon, for example the address of a picture: at most 1,024 bytes. An empty string
-        /// removes the icon.
+        /// New icon, such as a picture's URL: at most 1,024 bytes. An empty string removes it.
         #[schema(max_length = 1024)]
         icon: Option<Box<str>> = optional(field::limited_text::<TEXT_BYTES_MAX>),
-        /// New status text: at most 1,024 bytes. An empty string removes the status text.
+        /// New status text: at most 1,024 bytes. An empty string removes it.
         #[schema(max_length = 1024)]
         status: Option<Box<str>> = optional(field::limited_text::<TEXT_BYTES_MAX>),
         /// Members who can post.
@@ -72,11 +69,11 @@ incoming! {
         control: Option<Posters> as Option<schemas::Posters> = optional(read_posters),
     }
 
-    /// Group whose link is created or ended.
+    /// Group whose link is created or revoked.
     pub(super) struct GroupLinkRequest {
         /// Id of the group.
         group: GroupId as Group = field::group,
-        /// `true` to create a link, `false` to end it.
+        /// `true` creates a link, `false` revokes it.
         on: bool = field::flag,
     }
 
@@ -107,7 +104,7 @@ incoming! {
 
     /// Group whose delivery and read positions are requested.
     pub(super) struct GroupReceiptsRequest {
-        /// Number of a message. Has no effect: the reply always has the positions of all members.
+        /// Ignored.
         seq: Option<u64> = optional(field::whole),
         /// Conversation of the group: `g:<group>`.
         conv: Conversation as Conv = field::conversation,

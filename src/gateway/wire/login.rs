@@ -26,30 +26,27 @@ incoming! {
         /// Access token from `/v1/register`, `/v1/login`, `/v1/token` or the operator's external
         /// issuer.
         pub token: Box<str> = field::text,
-        /// Name of the client's device. Each device of a user needs its own name.
+        /// Name of the client's device, unique among the user's devices.
         pub device: DeviceId as Device = read_device,
-        /// Position up to which the client has stored the log. Without a position, delivery
-        /// continues after the last entry that this device has acknowledged.
+        /// Stored position in the log. By default, delivery resumes after the device's last
+        /// acknowledged entry.
         pub resume: Option<Start> as Option<LogPosition> = optional(read_resume),
-        /// Maximum time between two frames of the client, in milliseconds. Replaces the value from
-        /// the event `hello`.
+        /// Heartbeat interval, in milliseconds. Overrides the value in `hello`.
         #[schema(minimum = 1_000, maximum = 300_000)]
         pub heartbeat_ms: Option<u64> = optional(read_heartbeat),
-        /// Whether a person attends to the client. With this field, the client must report its
-        /// attention by `attention`, and confirm urgent signals by `signal.confirm`.
+        /// Whether the user is actively using the client. A client that sets this field must also
+        /// send `attention` and `signal.confirm`.
         pub attended: Option<bool> = optional(field::flag),
     }
 
     /// Position in the user's log.
     struct LogPosition {
-        /// Number of the newest entry that the client has stored. Acknowledges all entries up to
-        /// and including this number.
+        /// Number of the newest stored entry. Acts as an `ack`.
         n: u64 = field::whole,
-        /// Epoch of the log that `n` belongs to, from the reply to `auth`. An unknown epoch starts
-        /// delivery again with the oldest stored entry.
+        /// Epoch that `n` belongs to, from the reply to `auth`. With an unknown epoch, delivery
+        /// restarts at the oldest entry.
         epoch: Box<str> = field::text,
-        /// Field `mark` of the event `n`. With the mark, the server detects a rollback of its data,
-        /// and answers as for an unknown epoch.
+        /// `mark` of the event `n`. Lets the server detect a rollback of its data.
         mark: Option<u32> = optional(read_mark),
     }
 }
@@ -87,26 +84,24 @@ outgoing! {
     pub(crate) struct AuthResponse {
         /// Name of the user, from the access token.
         pub user: UserId as User,
-        /// Name of the client's device, from the request.
+        /// Name of the device, from the request.
         pub device: DeviceId as Device,
         /// Epoch of the user's log. Send the value in `resume` at the next login.
         epoch: Epoch as schemas::Epoch,
-        /// Number of the entry after which delivery starts: event `n + 1` comes next.
+        /// Position after which delivery starts: event `n + 1` comes next.
         pub n: u64,
-        /// Number of the newest entry in the user's log. The event `caught_up` follows after this
-        /// entry.
+        /// Number of the newest entry in the log. `caught_up` follows this entry.
         pub head: u64,
-        /// Whether delivery continues at the position in `resume`. Always `false` without `resume`.
+        /// Whether delivery continues at `resume`. Always `false` without `resume`.
         resumed: bool,
-        /// Maximum time between two frames of the client, in milliseconds. The server closes the
-        /// connection after three times this time without a frame.
+        /// Heartbeat interval, in milliseconds. The server closes the connection after three
+        /// intervals without a frame.
         heartbeat_ms: u64,
-        /// Reason why the log lacks entries that the client has not received. Missing if the log
-        /// has all of them.
+        /// Why the client has missed entries that the log no longer has. Missing otherwise.
         #[schema(nullable = false)]
         reason: Option<ResetReason>,
-        /// Time for which a report of attention lasts, in milliseconds. Missing if the client has
-        /// sent no report, or if the node is too old for them.
+        /// Lifetime of an attention report, in milliseconds. Missing if the client sent no report,
+        /// or the node does not support them.
         #[schema(nullable = false)]
         pub attention_ms: Option<u64>,
     }

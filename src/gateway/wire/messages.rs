@@ -20,28 +20,27 @@ const BODY_BYTES_MAX: usize = 32 * 1024;
 #[expect(dead_code, reason = "`read_draft` reads these fields by the rules that HTTP shares")]
 #[derive(ToSchema)]
 pub(super) struct SendMessageRequest {
-    /// Recipient: `u:<user>` for a user, `g:<group>` for a group.
+    /// Recipient: `u:<user>` or `g:<group>`.
     to: Conv,
-    /// Id that makes a retry safe. Each message of a user needs its own id.
+    /// Idempotency key, unique among the user's messages.
     cid: schemas::Cid,
-    /// `cid` of the previous unanswered message in this conversation. The server refuses this
-    /// message temporarily unless that one is in flight or was stored on this connection.
+    /// `cid` of the previous unanswered message in this conversation. Unless that message is in
+    /// flight or was stored on this connection, the request fails with a retryable error.
     after: Option<schemas::Cid>,
-    /// Type of the body, such as `text`, which is the default.
+    /// Type of the body. Default: `text`.
     kind: Option<schemas::Kind>,
     /// Content of the message.
     body: MessageBody,
-    /// Id of the message that this message replies to.
+    /// Id of the message being replied to.
     reply_to: Option<Mid>,
-    /// Additional data of the client, which the server delivers unchanged: a JSON object of at most
-    /// 1 KiB and 16 levels, without repeated keys.
+    /// Client metadata, delivered unchanged: a JSON object of at most 1 KiB and 16 levels, without
+    /// duplicate keys.
     #[schema(value_type = Option<Object>)]
     client: Option<Value>,
-    /// Time after `at` at which the message disappears for everyone, in seconds.
+    /// Lifetime of a disappearing message, in seconds after `at`.
     #[schema(minimum = 5, maximum = 2_592_000)]
     ttl_s: Option<u32>,
-    /// Whether sleeping devices of the recipient get a push notification at once, also if they got
-    /// one shortly before.
+    /// Whether offline devices get a push notification immediately, even if they just had one.
     urgent: Option<bool>,
 }
 
@@ -85,14 +84,14 @@ incoming! {
     pub(crate) struct MarkReadRequest {
         /// Conversation that the user has read.
         pub conv: Conversation as Conv = field::conversation,
-        /// `seq` of the newest message that the user has read. Covers all earlier ones. In a
-        /// conversation of two, this is the number of the *other* user's message.
+        /// `seq` of the newest message read, which covers all earlier ones. In a direct
+        /// conversation, use the `seq` of the *other* user's message.
         pub seq: u64 = field::whole,
     }
 
     /// Message to erase for everyone.
     pub(crate) struct EraseMessageRequest {
-        /// Conversation that the message belongs to.
+        /// Conversation of the message.
         pub conv: Conversation as Conv = field::conversation,
         /// Id of the message.
         pub mid: MessageId as Mid = read_mid,
@@ -106,15 +105,13 @@ fn read_mid(field: Field<'_>) -> Result<MessageId, Error> {
 outgoing! {
     /// Stored message.
     pub(super) struct SendMessageResponse {
-        /// Id that the server gave to the message.
+        /// Id that the server assigned to the message.
         pub mid: MessageId as Mid,
-        /// Number of the message: in the order of messages from the caller to this user, or in the
-        /// order of the group.
+        /// Sequence number among the caller's messages to this user, or in the group.
         pub seq: u64,
         /// Time at which the server accepted the message, in milliseconds since the Unix epoch.
         pub at: u64,
-        /// `true` if an earlier request with the same `cid` had stored the message. All other
-        /// fields then repeat its reply.
+        /// Whether the `cid` was already stored. The other fields then have their original values.
         pub dup: bool,
     }
 
@@ -122,33 +119,32 @@ outgoing! {
     pub(super) struct Message<'a> {
         /// Id of the message.
         mid: MessageId as Mid,
-        /// Conversation that the message belongs to.
+        /// Conversation of the message.
         conv: &'a Conversation as Conv,
         /// User who sent the message.
         from: &'a UserId as User,
-        /// Device that sent the message. `http` for messages sent over HTTP.
+        /// Sending device, or `http` for messages sent over HTTP.
         device: &'a DeviceId as Device,
-        /// Number of the message: in the order of messages from its sender to this user, or in the
-        /// order of the group.
+        /// Sequence number among the sender's messages to this user, or in the group.
         seq: u64,
         /// Time at which the server accepted the message, in milliseconds since the Unix epoch.
         at: u64,
-        /// Type of the body, such as `text`. Missing if the message is erased.
+        /// Type of the body, such as `text`. Missing if erased.
         #[schema(nullable = false)]
         kind: Option<&'a Kind> as Option<schemas::Kind>,
-        /// Content of the message. Missing if the message is erased.
+        /// Content of the message. Missing if erased.
         #[schema(nullable = false)]
         body: Option<&'a str> as Option<MessageBody>,
-        /// Id of the message that this message replies to. Missing if the message is no reply.
+        /// Id of the message being replied to, if any.
         #[schema(nullable = false)]
         reply_to: Option<MessageId> as Option<Mid>,
-        /// Additional data of the sender's client. Missing if the sender added none.
+        /// Metadata from the sender's client, if any.
         #[schema(required = false)]
         client: Option<Json<'a>> as Object,
-        /// Time after `at` at which the message disappears, in seconds. Missing if it does not.
+        /// Lifetime of a disappearing message, in seconds after `at`.
         #[schema(nullable = false)]
         ttl_s: Option<u32>,
-        /// `true` if the message was erased, or has disappeared. Missing otherwise.
+        /// Present as `true` if the message was erased or has disappeared.
         #[schema(nullable = false)]
         erased: Option<bool>,
     }
@@ -158,16 +154,15 @@ outgoing! {
     pub(super) struct SentMessage<'a> {
         /// Id of the message.
         mid: MessageId as Mid,
-        /// Conversation that the message belongs to.
+        /// Conversation of the message.
         conv: &'a Conversation as Conv,
-        /// Number of the message: in the order of messages from this user to the recipient, or in
-        /// the order of the group.
+        /// Sequence number among the user's messages to the recipient, or in the group.
         seq: u64,
         /// Time at which the server accepted the message, in milliseconds since the Unix epoch.
         at: u64,
-        /// Id that the sending client gave to the message.
+        /// Idempotency key that the sending client chose.
         cid: &'a Cid as schemas::Cid,
-        /// Device that sent the message. `http` for messages sent over HTTP.
+        /// Sending device, or `http` for messages sent over HTTP.
         device: &'a DeviceId as Device,
         /// Type of the body, such as `text`. Missing on the sending connection.
         #[schema(nullable = false)]
@@ -175,39 +170,35 @@ outgoing! {
         /// Content of the message. Missing on the sending connection.
         #[schema(nullable = false)]
         body: Option<&'a str> as Option<MessageBody>,
-        /// Id of the message that this message replies to. Missing on the sending connection, and
-        /// if the message is no reply.
+        /// Id of the message being replied to, if any. Missing on the sending connection.
         #[schema(nullable = false)]
         reply_to: Option<MessageId> as Option<Mid>,
-        /// Additional data of the sending client. Missing on the sending connection, and if the
-        /// client added none.
+        /// Client metadata, if any. Missing on the sending connection.
         #[schema(required = false)]
         client: Option<Json<'a>> as Object,
-        /// Time after `at` at which the message disappears, in seconds. Missing on the sending
-        /// connection, and if the message does not disappear.
+        /// Lifetime of a disappearing message, in seconds after `at`. Missing on the sending
+        /// connection.
         #[schema(nullable = false)]
         ttl_s: Option<u32>,
-        /// `true` if the message was erased, or has disappeared. Missing otherwise.
+        /// Present as `true` if the message was erased or has disappeared.
         #[schema(nullable = false)]
         erased: Option<bool>,
     }
 
     /// Delivery and read position of the user's messages in a conversation.
     pub(super) struct Receipt<'a> {
-        /// Conversation that the positions belong to.
+        /// Conversation of the receipt.
         pub conv: &'a Conversation as Conv,
-        /// User who received or read the messages. Missing in a group, where the positions cover
-        /// all other members.
+        /// User who received or read the messages. Missing in a group.
         #[schema(nullable = false)]
         pub by: Option<&'a UserId> as Option<User>,
-        /// Highest `seq` such that the user's messages up to and including it are on a device of
-        /// the recipient. In a group: of all other members.
+        /// `seq` up to which the user's messages have reached the recipient, or all other members
+        /// of a group.
         pub delivered: u64,
-        /// Highest `seq` such that the user's messages up to and including it are read. In a group:
-        /// by all other members.
+        /// `seq` up to which the recipient, or all other members of a group, have read the user's
+        /// messages.
         pub read: u64,
-        /// Ranges in which a recipient never received the user's messages, although `delivered` and
-        /// `read` may pass them. Missing if there are none.
+        /// Ranges of the user's messages that expired before a recipient received them, if any.
         #[schema(nullable = false)]
         pub expired: Option<Vec<ExpiredRange>>,
         /// Time of the change, in milliseconds since the Unix epoch.
@@ -224,23 +215,21 @@ outgoing! {
 
     /// Message that was deleted before delivery.
     pub(super) struct ExpiredMessage<'a> {
-        /// Conversation that the message belongs to.
+        /// Conversation of the message.
         pub conv: &'a Conversation as Conv,
-        /// Id of the message. Only zeros for a received group message that the cluster has lost.
+        /// Id of the message. All zeros for a received group message that the cluster has lost.
         pub mid: MessageId as Mid,
-        /// Number of the message: in the order of messages from this user to the recipient, or in
-        /// the order of the group.
+        /// Sequence number among the user's messages to the recipient, or in the group.
         pub seq: u64,
     }
 
     /// Message that was erased for everyone.
     pub(super) struct ErasedMessage<'a> {
-        /// Conversation that the message belongs to.
+        /// Conversation of the message.
         pub conv: &'a Conversation as Conv,
         /// Id of the message.
         pub mid: MessageId as Mid,
-        /// Number of the message: in the order of messages from its sender to its recipient, or in
-        /// the order of the group.
+        /// Sequence number among the sender's messages to the recipient, or in the group.
         pub seq: u64,
     }
 }

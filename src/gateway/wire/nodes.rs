@@ -14,37 +14,34 @@ outgoing! {
         pub node: &'a str,
         /// Version of the WebSocket protocol: 1.
         pub protocol: u64,
-        /// Maximum time between two frames of the client, in milliseconds, unless `auth` requests
-        /// another one. Default: 5,000. The server closes the connection after three times this
-        /// time without a frame.
+        /// Heartbeat interval, in milliseconds, unless `auth` overrides it. Default: 5,000. The
+        /// server closes the connection after three intervals without a frame.
         pub heartbeat_ms: u64,
-        /// Time in which the client must authenticate, in milliseconds. Default: 10,000.
+        /// Deadline for `auth`, in milliseconds. Default: 10,000.
         pub auth_deadline_ms: u64,
-        /// Maximum size of a frame that the client sends, in bytes. Default: 262,144.
+        /// Maximum size of a client's frame, in bytes. Default: 262,144.
         pub frame_bytes_max: u64,
-        /// Maximum number of numbered events without acknowledgement. Default: 256. The server
-        /// sends no further ones until the client sends `ack`.
+        /// Maximum number of unacknowledged events, at which delivery pauses. Default: 256.
         pub window: u64,
         /// Current time of the node, in milliseconds since the Unix epoch.
         pub server_time_ms: u64,
-        /// Client addresses of the nodes that are up, for later connections. The first one is the
-        /// node that serves this connection.
+        /// URLs of the nodes that are up, for failover. The first is this node.
         pub nodes: &'a [Arc<str>] as Vec<String>,
     }
 
     /// Nodes of the cluster.
     pub(super) struct ClusterNodes<'a> {
-        /// Client addresses of all nodes, also of those that are down at present.
+        /// URLs of all nodes, including those that are down.
         pub urls: &'a [Arc<str>] as Vec<String>,
     }
 
-    /// Announcement that the node ends its connections.
+    /// Announcement that the node is closing its connections.
     pub(crate) struct ShutdownNotice {
-        /// Reason of the announcement. Always `drain`.
+        /// Always `drain`.
         pub reason: &'static str,
-        /// Time to wait before the client reconnects, in milliseconds.
+        /// Delay before reconnecting, in milliseconds.
         pub wait_ms: u64,
-        /// Address of another node, `http://…` or `https://…`. Missing if no other node is up.
+        /// URL of another node, `http://…` or `https://…`. Missing if no other node is up.
         #[schema(nullable = false)]
         pub url: Option<Arc<str>> as Option<String>,
     }

@@ -102,14 +102,14 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         op::<Login, AuthResponse>(
             "auth",
             "Authenticates the connection. Every client sends this request first.\n\n\
-         After the reply, the server sends the log entries that the client lacks, and then the event `caught_up`. \
-         A refused login closes the connection. \
-         On an authenticated connection, this request with a newer token of the same user and device extends the \
-         life of the connection to the end of that token. \
-         A user can have 8 devices and a limited number of connections; further ones fail with `forbidden`. \
-         A further device replaces one that was silent for 7 days. \
-         After the refusal of a device, the connection stays open for a second. \
-         In this time, the client can send `device.list` and `device.remove`, and then `auth` again.",
+         After the reply, the server sends the log entries that the client lacks, and then the \
+         event `caught_up`. A refused login closes the connection. On an authenticated \
+         connection, this request with a newer token of the same user and device keeps the \
+         connection open until that token expires. A user can have 8 devices and a limited \
+         number of connections; additional ones fail with `forbidden`. An additional device \
+         replaces one that was inactive for 7 days. After the refusal of a device, the \
+         connection stays open for a second. During that time, the client can send \
+         `device.list` and `device.remove`, and then `auth` again.",
             &[Unauthenticated, Forbidden, Gone, Unavailable],
             || json!({"token": "eyJhbGciOi…", "device": "phone"}),
             |d| Ok(Request::Auth(Box::new(d))),
@@ -117,13 +117,13 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         op_with_decoder::<SendMessageRequest, SendMessageResponse>(
             "send",
             "Sends a message to a user or a group.\n\n\
-         The reply arrives after a majority of replicas has the message on disk. \
-         Without a reply, send the request again with the same `cid`: within 30 days, a retry returns the first reply \
-         and sends nothing. \
-         The same `cid` with another `to`, `kind` or `body` fails with `conflict`.\n\n\
-         After an error with `retry: true`, the server also refuses later messages to the same conversation. \
-         Send the refused messages again in their order, after `retry_after_ms`. \
-         With `after`, this order holds however long the client takes.",
+         The reply arrives after a majority of replicas has the message on disk. If no reply \
+         arrives, retry with the same `cid`: within 30 days, a retry returns the first reply \
+         and sends nothing. The same `cid` with another `to`, `kind` or `body` fails with \
+         `conflict`.\n\n\
+         After an error with `retry: true`, the server also refuses later messages to the same \
+         conversation. Resend the refused messages in order, after `retry_after_ms`. With \
+         `after`, this order holds however long the client takes.",
             &[NotFound, Forbidden, Blocked, Conflict, MailboxFull, TooLarge, Gone, Unavailable],
             || json!({"to": "u:bob", "cid": "s-1", "kind": "text", "body": "hi", "client": {"draft": 7}}),
             |d| messages::read_draft(d).map(|(draft, after)| Request::Send(Box::new(draft), after)),
@@ -131,10 +131,10 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         op::<AckRequest, EmptyResponse>(
             "ack",
             "Acknowledges all log entries up to and including `n`.\n\n\
-         Acknowledge an entry after the client has stored it. \
-         The server sends entries without acknowledgement again at the next login. \
-         A lower `n` than before has no effect. An `n` that the server has not sent yet fails with `bad_request`. \
-         Clients usually omit the `id` and get no reply.",
+         Acknowledge an entry after the client has stored it. The server resends \
+         unacknowledged entries at the next login. A lower `n` than before has no effect. An \
+         `n` that the server has not sent yet fails with `bad_request`. Clients usually omit \
+         the `id` and get no reply.",
             &[],
             || json!({"n": 1}),
             |d| Ok(Request::Ack(Number(d.n))),
@@ -170,10 +170,9 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
             "erase",
             "Erases a message for everyone.\n\n\
          All copies lose `kind`, `body`, `reply_to` and `client`, and have `erased` instead. \
-         Connected devices get the event `erased`. \
-         Authors can erase a message for a limited time, 48 hours by default, and admins all messages of their \
-         group; other requests fail with `forbidden`. \
-         A repeated request has no effect.",
+         Connected devices get the event `erased`. Authors can erase a message for a limited \
+         time, 48 hours by default, and admins all messages of their group; other requests \
+         fail with `forbidden`. Idempotent.",
             &[NotFound, Forbidden, Gone, Unavailable],
             || json!({"conv": "u:bob", "mid": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}),
             |d| Ok(Request::Erase(d)),
@@ -197,11 +196,12 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         ),
         op::<SubscribeRequest, SubscribeResponse>(
             "device.push",
-            "Stores the push subscription of this device, a browser, and returns the server's key for subscriptions.\n\n\
-         The browser then gets a notification for new messages while no page is open. \
-         First request the key without `subscription`. \
-         The subscription ends with the login of the device, and when the push service does not know it any more. \
-         A push service that the operator does not permit fails with `bad_request`.",
+            "Stores the push subscription of this device, a browser, and returns the server's \
+         key for subscriptions.\n\n\
+         The browser then gets a notification for new messages while no page is open. First \
+         request the key without `subscription`. The subscription ends with the login of the \
+         device, and when the push service no longer accepts it. A push service that the \
+         operator does not permit fails with `bad_request`.",
             &[Forbidden, TooLarge, Gone, Unavailable],
             || json!({"subscription": ""}),
             |d| Ok(Request::Subscribe(d.subscription)),
@@ -235,18 +235,18 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         ),
         op::<UpdateGroupRequest, EmptyResponse>(
             "group.update",
-            "Changes the title, icon or status text of a group, or the members who can post. Only for admins.\n\n\
-         Missing fields keep their value. A repeated request changes nothing.",
+            "Changes the title, icon or status text of a group, or the members who can post. \
+         Only for admins.\n\n\
+         Missing fields keep their value. Idempotent.",
             &[NotFound, Forbidden, TooLarge, Unavailable],
             || json!({"group": "XEQFQBPNY8S2KN2NMB33Y7", "title": "Holidays!", "status": "packing"}),
             group_requests::update,
         ),
         op::<GroupLinkRequest, GroupLinkResponse>(
             "group.link",
-            "Creates a link by which users can join a group, or ends it. Only for admins.\n\n\
-         A new link ends the previous one. \
-         Everyone who knows the secret can join, without an admin. \
-         The server stores only a hash: no request returns the secret again.",
+            "Creates a link by which users can join a group, or revokes it. Only for admins.\n\n\
+         A new link revokes the previous one. Everyone who knows the secret can join, without \
+         an admin. The server stores only a hash: no request returns the secret again.",
             &[NotFound, Forbidden, Unavailable],
             || json!({"group": "XEQFQBPNY8S2KN2NMB33Y7", "on": true}),
             group_requests::link,
@@ -254,10 +254,9 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         op::<JoinGroupRequest, CreateGroupResponse>(
             "group.join",
             "Joins a group by the secret of its link.\n\n\
-         Members get the same reply, and nothing changes. \
-         A secret that is unknown, replaced or ended fails with `not_found`. \
-         A user whom an admin has removed since the link was created fails with `forbidden`. \
-         A full group fails with `too_large`.",
+         Members get the same reply, and nothing changes. A secret that is unknown, replaced \
+         or revoked fails with `not_found`. A user whom an admin has removed since the link \
+         was created fails with `forbidden`. A full group fails with `too_large`.",
             &[NotFound, Forbidden, TooLarge, Unavailable],
             || json!({"secret": "XEQFQBPNY8S2KN2NMB33Y75M3Q9ZK2V7T0C4W8XJ6RAB1DNE"}),
             group_requests::join,
@@ -284,9 +283,9 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         ),
         op::<GroupMembersRequest, EmptyResponse>(
             "group.remove",
-            "Removes users from a group. Only for admins; every member may remove itself.\n\n\
-         Removing a user who is not a member has no effect. \
-         If no admin remains, the longest-standing member becomes admin.",
+            "Removes users from a group. Only for admins; any member may remove themselves.\n\n\
+         Removing a user who is not a member has no effect. If no admin remains, the \
+         longest-standing member becomes admin.",
             &[NotFound, Forbidden, TooLarge, Unavailable],
             || json!({"group": "XEQFQBPNY8S2KN2NMB33Y7", "users": ["carol"]}),
             |d| Ok(GroupRequest::Call(d.group, Call::Remove(d.users)).into()),
@@ -303,8 +302,8 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         op::<GroupReference, EmptyResponse>(
             "group.leave",
             "Removes the caller from a group.\n\n\
-         If no admin remains, the longest-standing member becomes admin. \
-         A repeated request fails with `forbidden`, because the caller is not a member any more.",
+         If no admin remains, the longest-standing member becomes admin. A retry fails with \
+         `forbidden`, because the caller is not a member any more.",
             &[NotFound, Forbidden, Unavailable],
             || json!({"group": "XEQFQBPNY8S2KN2NMB33Y7"}),
             |d| Ok(GroupRequest::Call(d.group, Call::Leave).into()),
@@ -312,10 +311,11 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         op::<WatchRequest, PresenceResponse>(
             "watch",
             "Subscribes to the online status of users, and returns their current status.\n\n\
-         The server reports changes by the event `presence` for 10 minutes. \
-         Repeat the request to renew the subscription, also after a new login. \
-         If one of the users does not exist, the request fails with `not_found` and subscribes to no user. \
-         A connection can watch 1,000 users (`too_large`), and 10,000 connections can watch one user (`rate_limited`).",
+         The server reports changes by the event `presence` for 10 minutes. Send the request \
+         again to renew the subscription, and after each login. If one of the users does not \
+         exist, the request fails with `not_found` and subscribes to no user. A connection can \
+         watch 1,000 users (`too_large`), and 10,000 connections can watch one user \
+         (`rate_limited`).",
             &[NotFound, TooLarge, Unavailable],
             || json!({"users": ["bob", "carol"]}),
             |d| {
@@ -335,21 +335,21 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         ),
         op::<AttentionRequest, EmptyResponse>(
             "attention",
-            "Reports whether a person attends to the client.\n\n\
-         An unattended client does not show its user as online, and does not delay push notifications to other devices. \
-         The report `true` expires after `attention_ms` from the reply to `auth`, so repeat it before. \
-         A client that sends no reports counts as attended while it is connected.",
+            "Reports whether the user is actively using the client.\n\n\
+         An unattended client does not show its user as online, and does not delay push \
+         notifications to other devices. The report `true` expires after `attention_ms` from \
+         the reply to `auth`, so renew it in time. A client that sends no reports counts as \
+         attended while it is connected.",
             &[],
             || json!({"attended": true}),
             |d| Ok(Request::Presence(PresenceRequest::Attention(d.attended))),
         ),
         op::<TypingRequest, EmptyResponse>(
             "typing",
-            "Reports that the user types a message, or has stopped.\n\n\
-         Connected recipients get the event `typing`; the server stores nothing. \
-         Repeat the request every few seconds while the user types. \
-         Ten requests are possible at once, then two per second (`rate_limited`). \
-         The request also succeeds if the recipient does not exist.",
+            "Reports that the user is typing, or has stopped.\n\n\
+         Connected recipients get the event `typing`; the server stores nothing. Repeat the \
+         request every few seconds while the user types. Limited to a burst of 10, then 2 per \
+         second (`rate_limited`). The request also succeeds if the recipient does not exist.",
             &[],
             || json!({"to": "u:bob", "on": true}),
             |d| Ok(Request::Presence(PresenceRequest::Typing(d))),
@@ -367,10 +367,11 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         ),
         op::<SignalRequest, SignalResponse>(
             "signal",
-            "Sends a short message to the connected devices of a user, or of the other members of a group.\n\n\
-         Use signals to set up calls, and for live features. The server never stores them. \
-         The sending device does not receive its own signal. \
-         A connection can send 200 signals at once, then 50 per second (`rate_limited`); one to a group counts as 50.",
+            "Sends a short message to the connected devices of a user, or of the other members \
+         of a group.\n\n\
+         Use signals to set up calls, and for live features. The server never stores them. The \
+         sending device does not receive its own signal. Each connection is limited to a burst \
+         of 200, then 50 per second (`rate_limited`). A signal to a group counts as 50.",
             &[NotFound, Forbidden, Blocked, TooLarge, Gone, Unavailable],
             || json!({"to": "u:bob", "body": "offer"}),
             |d| Ok(Request::Signal(d)),
@@ -402,8 +403,9 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
         ),
         op::<SettingsRequest, SettingsResponse>(
             "settings",
-            "Returns the caller's privacy settings, and changes the fields that the request has.\n\n\
-         Ten changes are possible at once, then one per second (`rate_limited`).",
+            "Returns the caller's privacy settings, and changes the fields that the request \
+         has.\n\n\
+         Limited to a burst of 10 changes, then 1 per second (`rate_limited`).",
             &[Gone, Unavailable],
             || json!({"last_seen": "everyone"}),
             people::settings,

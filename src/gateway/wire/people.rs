@@ -37,20 +37,20 @@ incoming! {
         last_seen: Option<Permitted> as Option<SeenBy> = optional(read_audience),
         /// Users who can add the caller to groups.
         group_add: Option<Permitted> as Option<AddedBy> = optional(read_audience),
-        /// Whether other users learn that the caller has read their messages.
+        /// Whether the caller sends read receipts.
         read_receipts: Option<bool> = optional(field::flag),
     }
 
     /// New profile values. Missing fields keep their value; an empty object changes nothing.
     pub(super) struct ProfileRequest {
-        /// Display name: at most 128 bytes, not blank. An empty string removes the display name.
+        /// Display name: at most 128 bytes, not blank. An empty string removes it.
         #[schema(max_length = 128)]
         name: Option<Box<str>> = optional(field::text),
-        /// Description: at most 512 bytes. An empty string removes the description.
+        /// Description: at most 512 bytes. An empty string removes it.
         #[schema(max_length = 512)]
         about: Option<Box<str>> = optional(field::text),
-        /// Avatar, for example the address of a picture: at most 1 KiB. The server does not
-        /// interpret the value. An empty string removes the avatar.
+        /// Avatar, such as a picture's URL: at most 1 KiB, opaque to the server. An empty string
+        /// removes it.
         #[schema(max_length = 1024)]
         avatar: Option<Box<str>> = optional(field::text),
     }
@@ -107,27 +107,27 @@ outgoing! {
         /// Users who can add the caller to groups. Missing for `everyone`.
         #[schema(nullable = false)]
         group_add: Option<&'a str> as Option<AddedBy>,
-        /// Whether other users learn that the caller has read their messages. Missing for `true`.
+        /// Whether the caller sends read receipts. Missing for `true`.
         #[schema(nullable = false)]
         read_receipts: Option<bool>,
     }
 
     /// Profile of the caller.
     pub(super) struct ProfileResponse<'a> {
-        /// Display name. Missing if the caller has none.
+        /// Display name, if set.
         #[schema(nullable = false)]
         name: Option<&'a str>,
-        /// Description. Missing if the caller has none.
+        /// Description, if set.
         #[schema(nullable = false)]
         about: Option<&'a str>,
-        /// Avatar, for example the address of a picture. Missing if the caller has none.
+        /// Avatar, if set.
         #[schema(nullable = false)]
         avatar: Option<&'a str>,
     }
 
     /// Part of the user's account that has changed.
     pub(super) struct AccountChange {
-        /// The part to request again.
+        /// Part of the account to reload.
         pub what: AccountPart as AccountPartName,
     }
 }

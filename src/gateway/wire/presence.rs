@@ -32,14 +32,14 @@ incoming! {
         /// Names of the users, at most 100.
         #[schema(max_items = 100)]
         pub users: Vec<UserId> as Vec<User> = read_users,
-        /// With `true`, this connection gets the event `profile` for the users whom it watches from
-        /// then on.
+        /// Whether this connection also gets `profile` events for the users that it watches from
+        /// now on.
         pub profiles: Option<bool> = optional(field::flag),
     }
 
     /// Attention of the client.
     pub(super) struct AttentionRequest {
-        /// Whether a person attends to the client.
+        /// Whether the user is actively using the client.
         pub attended: bool = field::flag,
     }
 
@@ -52,9 +52,9 @@ incoming! {
 
     /// Typing status of the user in a conversation.
     pub(crate) struct TypingRequest {
-        /// Recipient: `u:<user>` for a user, `g:<group>` for a group.
+        /// Recipient: `u:<user>` or `g:<group>`.
         pub to: Conversation as Conv = field::conversation,
-        /// `true` while the user types, `false` when the user has stopped.
+        /// `true` while the user is typing, `false` after that.
         pub on: bool = field::flag,
     }
 }
@@ -74,12 +74,11 @@ outgoing! {
     pub(super) struct UserPresence<'a> {
         /// Name of the user.
         user: &'a UserId as User,
-        /// Whether a device of the user is connected, and counts as attended.
+        /// Whether the user has a connected, attended device.
         online: bool,
-        /// Time at which a device of the user was last connected, in milliseconds since the Unix
-        /// epoch, exact to 30 seconds even after failures, or to `heartbeat_ms` if that is longer.
-        /// An open connection that is unattended counts until the end of its attention.
-        /// `null` if the time is hidden from the caller, or if the cluster remembers no device.
+        /// Time at which the user was last online, in milliseconds since the Unix epoch, accurate
+        /// to 30 seconds or a longer `heartbeat_ms`. `null` if hidden from the caller, or if the
+        /// cluster knows no device.
         #[schema(required = true)]
         last_seen_ms: Nullable<u64> as Option<u64>,
     }
@@ -94,11 +93,11 @@ outgoing! {
 
     /// Typing status of another user in a conversation.
     pub(crate) struct TypingStatus {
-        /// Conversation in which the user types: `u:<from>` or `g:<group>`.
+        /// Conversation: `u:<from>` or `g:<group>`.
         pub conv: Conversation as Conv,
-        /// Name of the user who types.
+        /// User who is typing.
         pub from: UserId as User,
-        /// `true` while the user types, `false` when the user has stopped.
+        /// `true` while the user is typing, `false` after that.
         pub on: bool,
     }
 }

@@ -13,13 +13,13 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 incoming! {
     /// Signal to send.
     pub(crate) struct SignalRequest {
-        /// Recipient: `u:<user>` for a user, `g:<group>` for the other members of a group. With the
-        /// caller's own name, the caller's other devices.
+        /// Recipient: `u:<user>` or `g:<group>`. The caller's own name addresses the caller's other
+        /// devices.
         pub to: Conversation as Conv = field::conversation,
-        /// Content, which the server does not interpret: at most 16 KiB.
+        /// Content, opaque to the server: at most 16 KiB.
         #[schema(max_length = 16384)]
         pub body: Box<str> = field::limited_text::<BODY_BYTES_MAX>,
-        /// Whether sleeping devices get a push notification at once.
+        /// Whether offline devices get a push notification immediately.
         pub urgent: Option<bool> = optional(field::flag),
     }
 
@@ -43,18 +43,18 @@ fn read_ring(field: Field<'_>) -> Result<u64, Error> {
 outgoing! {
     /// Receivers of a signal.
     pub(super) struct SignalResponse {
-        /// Number of devices that received the signal, without those of users whose online status
-        /// is hidden from the caller.
+        /// Number of devices that received the signal, excluding users whose online status is
+        /// hidden from the caller.
         pub told: u32,
     }
 
     /// Signal of a device.
     pub(super) struct DeviceSignal<'a> {
-        /// Conversation that the signal belongs to: `u:<from>` or `g:<group>`.
+        /// Conversation: `u:<from>` or `g:<group>`.
         pub conv: &'a Conversation as Conv,
-        /// User who has sent the signal.
+        /// Sending user.
         pub from: &'a UserId as User,
-        /// Device that has sent the signal.
+        /// Sending device.
         pub device: &'a DeviceId as Device,
         /// Content.
         #[schema(max_length = 16384)]

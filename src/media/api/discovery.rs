@@ -75,10 +75,9 @@ pub(crate) fn api_routes() -> OpenApiRouter<RouteState> {
     OpenApiRouter::new().routes(routes!(information))
 }
 
-/// Returns the address of the media service, for uploads and downloads of files.
+/// Returns the URL of the media service.
 ///
-/// The address can be that of this API. If the node runs without the service, the answer is 503
-/// `unavailable`: ask another node.
+/// A node without the service responds with 503 `unavailable`: ask another node.
 #[utoipa::path(
     get,
     path = "/v1/media",

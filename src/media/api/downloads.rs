@@ -44,12 +44,11 @@ const SAFE: [(HeaderName, HeaderValue); 5] = [
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Link {
-    /// End of a signed link, in milliseconds since the Unix epoch.
+    /// Expiry of a signed link, in milliseconds since the Unix epoch.
     until: Option<u64>,
-    /// Signature of a signed link. Such a request needs no token.
+    /// Signature of a signed link, which replaces the token.
     sig: Option<String>,
-    /// Whether the node may answer with a redirect to a content delivery network or bucket. Default
-    /// true.
+    /// Whether the node may redirect to a CDN or bucket. Default: `true`.
     redirect: Option<bool>,
 }
 
@@ -67,8 +66,8 @@ fn not_found() -> Problem {
 
 /// Returns a file, or a part of it.
 ///
-/// A single `Range` is supported, and so are `If-Range` and `If-None-Match`. The `ETag` is the id,
-/// and the content never changes.
+/// Supports a single `Range`, `If-Range` and `If-None-Match`. The `ETag` is the id, and the content
+/// never changes.
 #[utoipa::path(
     get,
     path = "/v1/media/{id}",
@@ -207,7 +206,8 @@ impl Media {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct KeepCondition {
-    /// Expected stored size, in bytes. A larger file is refused, and costs the caller no storage.
+    /// Expected stored size, in bytes. A larger file is refused, and uses none of the caller's
+    /// quota.
     size_max: Option<u64>,
 }
 
@@ -219,9 +219,9 @@ pub(crate) struct ExpiryResponse {
     until_ms: u64,
 }
 
-/// Restarts the retention time of a file, as for a new one.
+/// Restarts the retention period of a file.
 ///
-/// Clients send this request before they forward a file.
+/// Call this before forwarding a file.
 #[utoipa::path(
     post,
     path = "/v1/media/{id}/keep",
@@ -263,20 +263,20 @@ pub(crate) async fn keep(
 pub(crate) struct SignedLink {
     /// Address of the file.
     url: String,
-    /// End of the link, in milliseconds since the Unix epoch.
+    /// Expiry of the link, in milliseconds since the Unix epoch.
     until_ms: u64,
 }
 
-/// Returns a link to a file. The link works without a token, for 6 to 12 hours.
+/// Returns a signed link to a file, which works without a token for 6 to 12 hours.
 ///
-/// All clients get the same link within six hours, so that caches need a single copy of the file.
+/// The link is the same for all clients for six hours, so that caches can share it.
 #[utoipa::path(
     post,
     path = "/v1/media/{id}/link",
     operation_id = "link_file",
     tag = "files",
     params(("id" = String, Path, description = "Id of the file.", example = "ijvfpj3lcda6mi7akdila4lzkozijcil")),
-    responses((status = 200, description = "Link and its end.", body = SignedLink)),
+    responses((status = 200, description = "The link and its expiry.", body = SignedLink)),
     extensions(("x-codes" = json!(["not_found", "unavailable"]))),
 )]
 pub(crate) async fn link(

@@ -68,7 +68,7 @@ async fn directories(State(media): State<Arc<Media>>) -> Result<Json<Listing<u16
     Ok(Json(Listing { items: used.into_iter().collect(), is_complete }))
 }
 
-/// Lists the files of a prefix, also blocked ones and those without a reachable copy.
+/// Lists the files of a prefix, including blocked ones and those without a reachable copy.
 #[utoipa::path(
     get,
     path = "/admin/backup/directories/{directory}",

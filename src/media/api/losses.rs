@@ -19,7 +19,7 @@ use crate::media::replication::error::StoreError;
 /// Maximum number of files in an answer. Keeps the answer below 1 MiB.
 const LISTED_MAX: usize = 10_000;
 
-/// Answer of `GET /admin/media/lost` and `DELETE /admin/media/lost`.
+/// Response to `GET /admin/media/lost` and `DELETE /admin/media/lost`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostFiles {
     /// Number of files without any copy.
@@ -71,7 +71,7 @@ async fn list(
     lost(&media, Method::GET, selection).await
 }
 
-/// Lists the lost files, and leaves them out of later counts.
+/// Lists the lost files, and excludes them from later counts.
 #[utoipa::path(
     delete,
     path = "/admin/media/lost",

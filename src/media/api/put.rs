@@ -28,11 +28,10 @@ pub(crate) struct StoredFile {
     until_ms: u64,
 }
 
-/// Uploads a whole file in one request, for scripts: `curl -T FILE`.
+/// Uploads a whole file in one request.
 ///
-/// The path ends with the SHA-256 of the file in hexadecimal digits. The answer has the id of the
-/// file. Its status is 201, or 200 if the file was already stored. Send `Upload-Metadata: sealed`
-/// with an encrypted file.
+/// The path ends with the file's SHA-256 in hexadecimal. The status is 201, or 200 if the file was
+/// already stored. Send `Upload-Metadata: sealed` with an encrypted file.
 #[utoipa::path(
     put,
     path = "/v1/media/{id}",

@@ -31,7 +31,7 @@ pub(crate) fn routes(media: Arc<Media>) -> Router {
     Router::new().route("/admin/media/{id}/content", put(piece)).with_state(media)
 }
 
-/// Takes up to 8 MiB of a lost file, and stores the file after its last byte.
+/// Uploads up to 8 MiB of a lost file, and stores the file after its last byte.
 ///
 /// The content must match the hash in the catalogue. A deleted, expired or blocked file is `gone`.
 #[utoipa::path(

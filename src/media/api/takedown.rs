@@ -36,7 +36,7 @@ pub(crate) fn routes(media: Arc<Media>) -> Router {
     tag = "files",
     params(
         ("id" = String, Path, description = "Id of the file."),
-        ("everywhere" = Option<bool>, Query, description = "Answer 503 while a node may have a copy."),
+        ("everywhere" = Option<bool>, Query, description = "Respond with 503 while a node may have a copy."),
     ),
     responses((status = 204, description = "The file is blocked.")),
 )]

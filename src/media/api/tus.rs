@@ -83,10 +83,9 @@ pub(crate) async fn options() -> StatusCode {
 
 /// Starts an upload (tus 1.0, extension *creation*).
 ///
-/// Clients send the SHA-256 of the file, in Base64, and `sealed` if the file is encrypted. If such a
-/// file is already stored, the upload begins near its end: the last 64 KiB prove that the client has
-/// the file. The same request by the same user returns the same upload. The body can have the first
-/// bytes (*creation-with-upload*).
+/// `Upload-Metadata` takes `sha256` in Base64, and `sealed` for an encrypted file. If such a file
+/// is already stored, only its last 64 KiB must be sent, as proof of possession. A retry returns
+/// the same upload. The body may contain the first bytes (*creation-with-upload*).
 #[utoipa::path(
     post,
     path = "/v1/uploads",
@@ -139,7 +138,7 @@ pub(crate) async fn create(
     Ok(response)
 }
 
-/// Returns the offset at which an upload continues (tus 1.0).
+/// Returns the offset at which an upload resumes (tus 1.0).
 #[utoipa::path(
     head,
     path = "/v1/uploads/{upload}",
@@ -183,9 +182,8 @@ pub(crate) async fn head(
 
 /// Sends bytes of an upload (tus 1.0).
 ///
-/// The request can end at any point. The upload then continues at the offset of all bytes that
-/// every storage node has on disk, at any node of the cluster. For generated clients, the body can
-/// also be `application/octet-stream`.
+/// An interrupted upload resumes on any node, after the bytes that all its storage nodes have on
+/// disk. The body may also be `application/octet-stream`.
 #[utoipa::path(
     patch,
     path = "/v1/uploads/{upload}",

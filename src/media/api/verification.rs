@@ -32,7 +32,7 @@ pub(crate) fn routes(media: Arc<Media>) -> Router {
     Router::new().route("/admin/media/verify", get(show).post(begin)).with_state(media)
 }
 
-/// Makes all nodes read their files at full speed.
+/// Starts a full-speed verification of the files on all nodes.
 #[utoipa::path(
     post,
     path = "/admin/media/verify",

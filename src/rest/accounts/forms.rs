@@ -33,7 +33,7 @@ pub(super) struct LoginRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<Device>)]
     device: Option<&'a RawValue>,
-    /// Name of the device for people, which the list of devices shows.
+    /// Display name of the device.
     #[serde(borrow)]
     #[schema(value_type = Option<DeviceLabel>)]
     label: Option<&'a RawValue>,
@@ -67,7 +67,7 @@ pub(super) struct RegisterRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<Device>)]
     device: Option<&'a RawValue>,
-    /// Name of the device for people, which the list of devices shows.
+    /// Display name of the device.
     #[serde(borrow)]
     #[schema(value_type = Option<DeviceLabel>)]
     label: Option<&'a RawValue>,

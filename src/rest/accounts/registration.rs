@@ -23,12 +23,11 @@ use crate::rest::{Rest, invitations, links, passkeys};
 
 /// Creates an account and logs the new user in.
 ///
-/// Fails with 409 `conflict` if the user name is taken, and with 403 `forbidden` if the cluster has
-/// registration disabled and the request has no invitation. If the answer was lost, a repeated
-/// request gets 409: log in instead.
+/// If the response is lost, a retry gets 409 `conflict`, or with a passkey 403 and the `reason`
+/// `used`: log in instead. With an invitation and a password, a retry is safe.
 ///
-/// With an invitation, the user also joins its groups, and the request can be repeated. Any repetition
-/// with a passkey gets 403 with the `reason` `used` if the account exists: log in with the passkey.
+/// Fails with 409 `conflict` if the user name is taken, and with 403 `forbidden` if registration is
+/// disabled and the request has no invitation. With an invitation, the user also joins its groups.
 #[utoipa::path(
     post,
     path = "/v1/register",
@@ -43,7 +42,7 @@ use crate::rest::{Rest, invitations, links, passkeys};
     ),
     responses((
         status = 201,
-        description = "The account is created. The answer has its first access token.",
+        description = "The account is created. The response has its first access token.",
         body = TokenResponse,
     )),
     security(()),

@@ -53,7 +53,7 @@ struct ResetRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<Device>)]
     device: Option<&'a RawValue>,
-    /// Name of the device and of the passkey for people.
+    /// Display name of the device and of the passkey.
     #[serde(borrow)]
     #[schema(value_type = Option<DeviceLabel>)]
     label: Option<&'a RawValue>,
@@ -65,7 +65,7 @@ struct ResetPreview {
     /// Name of the user.
     #[schema(value_type = User)]
     user: String,
-    /// End of the link's validity, in milliseconds since the Unix epoch.
+    /// Expiry of the link, in milliseconds since the Unix epoch.
     expires_at: u64,
 }
 
@@ -83,7 +83,7 @@ struct Lifetime<'a> {
 pub(super) struct NewResetLink {
     #[serde(flatten)]
     link: NewLink,
-    /// End of the link's validity, in milliseconds since the Unix epoch.
+    /// Expiry of the link, in milliseconds since the Unix epoch.
     expires_at: u64,
 }
 
@@ -117,10 +117,10 @@ impl FoundReset {
     }
 }
 
-/// Describes a reset link without using it.
+/// Previews a reset link without redeeming it.
 ///
 /// Fails with 404 `not_found` for an unknown or replaced link, and with 410 `gone` if it is `used`
-/// or `expired`, as `reason` tells. Fails with 403 `forbidden` if the account is locked.
+/// or `expired`, as given in `reason`. Fails with 403 `forbidden` if the account is locked.
 #[utoipa::path(
     post,
     path = "/v1/reset/preview",
@@ -140,12 +140,12 @@ pub(in crate::rest) async fn preview(
     Ok(Json(ResetPreview { user: user.to_string(), expires_at: link.expires_at.0 }).into_response())
 }
 
-/// Uses a reset link: replaces the password and all passkeys, and logs the user in.
+/// Redeems a reset link: replaces the password and all passkeys, and logs the user in.
 ///
-/// Revokes all other access tokens and the invitations of the user. With `keep_others: true`, the
-/// tokens stay valid. The devices stay, with their messages.
+/// Revokes the user's other tokens and invitations, unless `keep_others` is `true`. Devices keep
+/// their messages. A retry after a lost response gets 410: log in instead.
 ///
-/// Fails like the preview. If the answer was lost, a repeated request gets 410: log in instead.
+/// Fails like the preview.
 #[utoipa::path(
     post,
     path = "/v1/reset",
@@ -225,7 +225,7 @@ pub(super) async fn new_link(
     Ok((StatusCode::CREATED, Json(NewResetLink { link, expires_at: expires_at.0 })).into_response())
 }
 
-/// Ends the reset link.
+/// Revokes the reset link.
 #[utoipa::path(
     delete,
     path = "/admin/users/{user}/reset",

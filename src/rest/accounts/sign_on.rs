@@ -42,7 +42,7 @@ struct SsoStartRequest<'a> {
 struct SsoStart {
     /// Address of the provider's login page, to open in a browser.
     url: String,
-    /// Random value. The client must refuse an answer of the provider with another `state`.
+    /// Random value. The client must refuse a response of the provider with another `state`.
     state: String,
     /// Secret for `POST /v1/sso/code` (PKCE code verifier).
     verifier: String,
@@ -55,7 +55,7 @@ struct SsoCodeRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = String, max_length = 8192)]
     code: Option<&'a RawValue>,
-    /// Secret from the answer of `POST /v1/sso/start`.
+    /// Secret from the response to `POST /v1/sso/start`.
     #[serde(borrow)]
     #[schema(value_type = String, min_length = 43, max_length = 128)]
     verifier: Option<&'a RawValue>,
@@ -77,14 +77,14 @@ struct SsoTicket {
     user: String,
     /// Secret for `POST /v1/sso/token`, valid for two minutes.
     ticket: String,
-    /// Whether the user has a use of the request's invitation.
+    /// Whether the user has redeemed the request's invitation.
     invited: bool,
 }
 
 /// Confirmed login, and the device that gets its token.
 #[derive(Deserialize, ToSchema)]
 struct SsoTokenRequest<'a> {
-    /// Secret from the answer of `POST /v1/sso/code`.
+    /// Secret from the response to `POST /v1/sso/code`.
     #[serde(borrow)]
     #[schema(value_type = String, max_length = 8192)]
     ticket: Option<&'a RawValue>,
@@ -93,16 +93,18 @@ struct SsoTokenRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<Device>)]
     device: Option<&'a RawValue>,
-    /// Name of the device for people, which the list of devices shows.
+    /// Display name of the device.
     #[serde(borrow)]
     #[schema(value_type = Option<DeviceLabel>)]
     label: Option<&'a RawValue>,
 }
 
-/// Begins a login through the identity provider (OpenID Connect).
+/// Starts a single sign-on (OpenID Connect).
 ///
-/// Keep `state` and `verifier`, and open `url` in a browser. Fails with 404 `not_found` if the
-/// cluster has no single sign-on, and with 503 `unavailable` if the provider does not answer.
+/// Store `state` and `verifier`, and open `url` in a browser.
+///
+/// Fails with 404 `not_found` if single sign-on is disabled, and with 503 `unavailable` if the
+/// provider does not respond.
 #[utoipa::path(
     post,
     path = "/v1/sso/start",
@@ -128,12 +130,13 @@ pub(in crate::rest) async fn start(
     Ok(([(CACHE_CONTROL, "no-store")], Json(SsoStart { url, state, verifier })).into_response())
 }
 
-/// Exchanges the code of the identity provider for the user's name and a ticket.
+/// Exchanges the identity provider's code for a user name and a ticket.
 ///
-/// The first login creates the account. A code works once: after any failure, begin again with
-/// `POST /v1/sso/start`. Fails with 401 `unauthenticated` for an unknown, used or expired code, and
-/// for a wrong verifier. Fails with 403 `forbidden` for a locked account, and, with the field
-/// `invitation`, for a user who gets no account. Fails with 410 `gone` for a deleted account.
+/// The first login creates the account. A code works once: after any failure, start over.
+///
+/// Fails with 401 `unauthenticated` for an unknown, used or expired code, and for a wrong verifier.
+/// Fails with 403 `forbidden` for a locked account, and, with the field `invitation`, for a user
+/// who gets no account. Fails with 410 `gone` for a deleted account.
 #[utoipa::path(
     post,
     path = "/v1/sso/code",
@@ -182,11 +185,11 @@ pub(in crate::rest) async fn exchange(
     Ok(([(CACHE_CONTROL, "no-store")], Json(ticket)).into_response())
 }
 
-/// Exchanges the ticket of a single sign-on for the access token of a device.
+/// Exchanges a single sign-on ticket for an access token.
 ///
-/// The token and its renewals end a day after the login, unless the operator has set another time.
-/// The same device can repeat the request. Fails with 401 `unauthenticated` if the ticket has
-/// expired, or if another device is logged in with the ticket.
+/// By default, the token and its renewals expire a day after the login. The same device can retry.
+///
+/// Fails with 401 `unauthenticated` if the ticket has expired, or another device has redeemed it.
 #[utoipa::path(
     post,
     path = "/v1/sso/token",

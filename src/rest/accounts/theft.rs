@@ -34,21 +34,21 @@ struct EndTheftRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<NewPasskey>)]
     passkey: Option<&'a RawValue>,
-    /// Name of the passkey for people.
+    /// Display name of the passkey.
     #[serde(borrow)]
     #[schema(value_type = Option<DeviceLabel>)]
     label: Option<&'a RawValue>,
 }
 
-/// Locks a thief out of the caller's account. Needs a login of the last ten minutes.
+/// Locks a thief out of the caller's account. Requires a login within the last ten minutes.
 ///
-/// Replaces the password and all passkeys, revokes all tokens and invitations, removes all other
-/// devices, and ends the links of the groups that have the caller as an admin. The present spare keys
-/// never log in again, and still open the backup. Log in afterwards, and begin a new device chain.
+/// Replaces the password and all passkeys, and removes all other devices. Revokes all tokens and
+/// invitations, and the links of the groups that the caller administers. Existing spare keys can no
+/// longer log in, but still open the backup. Log in afterwards, and start a new device chain. After
+/// a 503, log in and retry with another password.
 ///
 /// Fails with 403 `forbidden` and the reason `sign_in` for an older or renewed token, and with 409
-/// `conflict` for the present password. After a failure with 503, log in and repeat the request with
-/// another password.
+/// `conflict` for the current password.
 #[utoipa::path(
     post,
     path = "/v1/account/stolen",

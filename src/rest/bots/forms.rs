@@ -115,7 +115,7 @@ struct BotCommand {
     /// Name of the command, without the slash.
     #[schema(value_type = String, pattern = "^[a-z0-9_]{1,32}$")]
     command: Box<str>,
-    /// Explanation for people.
+    /// Description for users.
     #[schema(value_type = String, min_length = 1, max_length = 256)]
     description: Box<str>,
 }
@@ -155,7 +155,7 @@ pub(in crate::rest) struct BotSummary {
 /// Bots of the caller.
 #[derive(Serialize, ToSchema)]
 pub(in crate::rest) struct BotList {
-    /// The bots, the oldest first.
+    /// The bots, oldest first.
     pub(super) bots: Vec<BotSummary>,
 }
 
@@ -166,7 +166,7 @@ pub(in crate::rest) struct NewBotLink {
     pub(super) bot: BotSummary,
     #[serde(flatten)]
     pub(super) link: NewLink,
-    /// End of the link's validity, in milliseconds since the Unix epoch.
+    /// Expiry of the link, in milliseconds since the Unix epoch.
     pub(super) expires_at: u64,
 }
 

@@ -22,13 +22,14 @@ use crate::rest::authentication::Authenticated;
 use crate::rest::links::{self, LinkKey};
 use crate::rest::{Rest, accounts};
 
-/// Uses the link of a bot: stores the bot's key, and logs the bot in.
+/// Redeems a bot's link: stores the bot's key, and logs the bot in.
 ///
-/// The first use ends the earlier key, and all tokens and devices of the bot. The bot enters the
-/// groups that were chosen at its creation. A repetition with the same key succeeds.
+/// Revokes the bot's previous key, tokens and devices. The bot joins the groups chosen at its
+/// creation. A retry with the same key succeeds.
 ///
 /// Fails with 404 `not_found` for an unknown or replaced link, and with 410 `gone` if it is `used`
-/// or `expired`, as `reason` tells. Fails with 403 `forbidden` while the bot or its owner is locked.
+/// or `expired`, as given in `reason`. Fails with 403 `forbidden` while the bot or its owner is
+/// locked.
 #[utoipa::path(
     post,
     path = "/v1/bot/join",
@@ -65,10 +66,10 @@ pub(super) async fn join(
     log_in(&rest, found, device).await
 }
 
-/// Logs a bot in with its key and returns an access token.
+/// Logs a bot in with its key.
 ///
-/// Fails with 401 `unauthenticated` for an unknown bot as well as for a wrong key, and with 403
-/// `forbidden` while the bot or its owner is locked. Earlier tokens stay valid.
+/// Fails with 401 `unauthenticated` for an unknown bot or a wrong key, and with 403 `forbidden`
+/// while the bot or its owner is locked. Earlier tokens stay valid.
 #[utoipa::path(
     post,
     path = "/v1/bot/login",
@@ -99,7 +100,7 @@ pub(super) async fn login(
     log_in(&rest, found, device).await
 }
 
-/// Replaces the commands that the profile of a bot lists. Only for bots.
+/// Replaces the commands in a bot's profile. Only for bots.
 ///
 /// Shares the rate limit of the privacy settings.
 #[utoipa::path(

@@ -77,14 +77,14 @@ impl Rest {
     }
 }
 
-/// Creates a bot of the caller, and the link with which its program joins.
+/// Creates a bot owned by the caller, and its join link.
 ///
-/// The bot is a contact of the caller. It has no password, cannot invite, and is locked and deleted
-/// with the caller's account.
+/// The bot is locked and deleted with its owner. A retry after a lost response gets 409 `conflict`:
+/// create a new link instead.
 ///
 /// Fails with 403 `forbidden` if the caller may not invite and registration is disabled, or if the
-/// caller is a bot or no admin of one of the groups. Fails with 413 `too_large` if the caller has 20
-/// bots. If the answer was lost, a repeated request gets 409 `conflict`: create a new link instead.
+/// caller is a bot or not an admin of all the groups. Fails with 413 `too_large` if the caller has
+/// 20 bots.
 #[utoipa::path(
     post,
     path = "/v1/bots",
@@ -112,7 +112,7 @@ async fn create(State(rest): State<Arc<Rest>>, request: Request<Body>) -> Result
     check_again(&rest, &caller).await.map(|()| created)
 }
 
-/// Lists the caller's bots, the oldest first.
+/// Lists the caller's bots, oldest first.
 #[utoipa::path(
     get,
     path = "/v1/bots",
@@ -128,9 +128,9 @@ async fn list(
     Ok(Json(BotList { bots: bots.collect() }))
 }
 
-/// Creates a new link for a bot of the caller, and ends the previous one.
+/// Creates a new link for a bot of the caller, and revokes the previous one.
 ///
-/// The present key of the bot stays valid until the link is used.
+/// The bot's current key stays valid until the link is redeemed.
 #[utoipa::path(
     post,
     path = "/v1/bots/{user}/link",
@@ -175,7 +175,7 @@ async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Creates a bot, and the link with which its program joins.
+/// Creates a bot and its join link.
 ///
 /// Takes `owner`, and the fields of `POST /v1/bots`. `groups` has the titles of groups that
 /// invitations of operators have created.
@@ -200,7 +200,7 @@ async fn create_for_operator(
     create_for(&rest, &UserId::of_operators(), &owner, &bytes).await
 }
 
-/// Creates a new link for a bot, and ends the previous one.
+/// Creates a new link for a bot, and revokes the previous one.
 #[utoipa::path(
     post,
     path = "/admin/bots/{user}/link",

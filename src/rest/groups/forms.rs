@@ -17,12 +17,11 @@ pub(super) struct CreateGroupRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = schemas::Title)]
     pub(super) title: Option<&'a RawValue>,
-    /// Initial members besides the caller, who always becomes a member. A group has at most 1,024
-    /// members.
+    /// Initial members besides the caller. A group has at most 1,024 members.
     #[serde(borrow)]
     #[schema(value_type = Option<Vec<User>>, max_items = 1024)]
     pub(super) members: Option<&'a RawValue>,
-    /// Id that makes a retry safe. Required, unless the request has an `Idempotency-Key` header.
+    /// Idempotency key. Required unless the request has an `Idempotency-Key` header.
     #[serde(borrow)]
     #[schema(value_type = Option<schemas::Cid>)]
     pub(super) cid: Option<&'a RawValue>,
@@ -36,12 +35,11 @@ pub(super) struct UpdateGroupRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<schemas::Title>)]
     pub(super) title: Option<&'a RawValue>,
-    /// New icon, for example the address of a picture: at most 1,024 bytes. An empty string removes
-    /// the icon.
+    /// New icon, such as a picture's URL: at most 1,024 bytes. An empty string removes it.
     #[serde(borrow)]
     #[schema(value_type = Option<String>, max_length = 1024)]
     pub(super) icon: Option<&'a RawValue>,
-    /// New status text: at most 1,024 bytes. An empty string removes the status text.
+    /// New status text: at most 1,024 bytes. An empty string removes it.
     #[serde(borrow)]
     #[schema(value_type = Option<String>, max_length = 1024)]
     pub(super) status: Option<&'a RawValue>,
@@ -59,7 +57,8 @@ pub(super) struct UpdateGroupRequest<'a> {
 #[derive(Deserialize, ToSchema)]
 pub(super) struct CreateGroupLinkRequest<'a> {
     /// Number of days for which the link works, 1 to 90. Such a link also creates accounts, if the
-    /// caller may invite. Without this field, the link has no end and admits only existing accounts.
+    /// caller may invite. Without this field, the link never expires and admits only existing
+    /// accounts.
     #[serde(borrow)]
     #[schema(value_type = Option<u16>, minimum = 1, maximum = 90)]
     pub(super) days: Option<&'a RawValue>,
@@ -95,7 +94,7 @@ pub(super) struct SetMemberRoleRequest<'a> {
 /// Id of the created or joined group.
 #[derive(Serialize, ToSchema)]
 pub(super) struct CreateGroupResponse {
-    /// Id of the group. `g:` and this id together name the group's conversation.
+    /// Id of the group. Its conversation is `g:<group>`.
     #[schema(value_type = Group)]
     pub(super) group: String,
 }
@@ -141,8 +140,7 @@ pub(super) struct GroupMember {
     /// Role of the member in the group.
     #[schema(value_type = Role)]
     pub(super) role: &'static str,
-    /// Display name from the member's profile. Missing if the member has none, or if the profile
-    /// could not be read in time.
+    /// Display name of the member. Missing if unset, or if the profile lookup timed out.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = String, required = false)]
     pub(super) name: Option<Arc<str>>,
@@ -156,19 +154,19 @@ pub(super) struct GroupDetails {
     pub(super) group: String,
     /// Title of the group.
     pub(super) title: Box<str>,
-    /// Icon of the group, for example the address of a picture. Missing if the group has none.
+    /// Icon of the group, such as a picture's URL, if set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(super) icon: Option<Box<str>>,
-    /// Status text of the group. Missing if the group has none.
+    /// Status text of the group, if set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(super) status: Option<Box<str>>,
     /// Members who can post.
     #[schema(value_type = Posters)]
     pub(super) post: &'static str,
-    /// `admins` if only admins can set timers, pin messages and start calls. Missing otherwise.
-    /// `"post":"admins"` implies it.
+    /// Present as `admins` if only admins can set timers, pin messages and start calls. Implied by
+    /// `"post":"admins"`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Posters, required = false)]
     pub(super) control: Option<&'static str>,
@@ -199,18 +197,15 @@ pub(super) struct MemberReceipt {
     /// User name of the member.
     #[schema(value_type = User)]
     pub(super) user: String,
-    /// Highest `seq` such that all messages up to and including it have reached a device of the
-    /// member.
+    /// `seq` up to which all messages have reached a device of the member.
     pub(super) delivered: u64,
-    /// Highest `seq` such that the member has read all messages up to and including it.
+    /// `seq` up to which the member has read all messages.
     pub(super) read: u64,
-    /// Ranges of messages that the member never received, although `delivered` and `read` pass
-    /// them. Missing if there are none.
+    /// Ranges of messages that expired before the member received them, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(super) expired: Option<Vec<ExpiredRange>>,
-    /// `seq` of the event that added the member, who has got no earlier message. Missing below
-    /// level 6.
+    /// `seq` of the event that added the member. Missing until a cluster upgrade is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(super) since: Option<u64>,
@@ -223,11 +218,11 @@ pub(super) struct EmptyResponse {}
 /// State of a group's link.
 #[derive(Default, Serialize, ToSchema)]
 pub(super) struct GroupLinkState {
-    /// Admin who has created the link. Missing if the link has no end.
+    /// Admin who has created the link. Missing if the link never expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(super) by: Option<Inviter>,
-    /// End of the validity, in milliseconds since the Unix epoch. Missing if the link has none.
+    /// Expiry of the link, in milliseconds since the Unix epoch. Missing if the link has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(super) expires_at: Option<u64>,
@@ -265,8 +260,8 @@ pub(super) struct GroupInvitation {
     /// Admin who has created the invitation.
     #[schema(value_type = User)]
     pub(super) by: String,
-    /// Number of further people who can use the invitation. Its earlier users can return by it.
+    /// Number of remaining uses. Users who have redeemed the invitation can rejoin with it.
     pub(super) uses_left: usize,
-    /// End of the validity, in milliseconds since the Unix epoch.
+    /// Expiry of the invitation, in milliseconds since the Unix epoch.
     pub(super) expires_at: u64,
 }

@@ -25,9 +25,9 @@ use crate::rest::{Rest, invitations};
 /// Number of admins whose mailboxes are asked at the same time.
 const AT_ONCE: usize = 16;
 
-/// Describes the link of a group, and the open invitations that lead into it. Only for admins.
+/// Returns a group's link and open invitations, without secrets. Only for admins.
 ///
-/// The answer has no secrets. Counts as a search for the rate limit.
+/// Counts as a directory search for the rate limit.
 #[utoipa::path(
     get,
     path = "/v1/groups/{group}/links",
@@ -63,9 +63,9 @@ pub(in crate::rest) async fn list(
     }))
 }
 
-/// Revokes an open invitation that leads into a group, whichever admin has created it. Only for admins.
+/// Revokes any admin's open invitation to a group. Only for admins.
 ///
-/// The invitation also ends for its other groups. Accounts that it has created stay.
+/// Revokes the invitation for its other groups too. Accounts created with it remain.
 #[utoipa::path(
     delete,
     path = "/v1/groups/{group}/invitations/{id}",

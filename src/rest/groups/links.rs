@@ -27,10 +27,10 @@ use crate::rest::{InvitedGroup, Rest, invitations, links};
 /// Maximum size of the body of a request for a link, in bytes.
 const TERMS_BYTES_MAX: usize = 1_024;
 
-/// Creates a link by which users can join a group. Only for admins.
+/// Creates a join link for a group. Only for admins.
 ///
-/// The new link ends the previous one. Everyone who knows the secret can join, without an admin.
-/// The server stores only a hash: no call returns the secret again. `days` needs level 6.
+/// Revokes the previous link. Anyone with the secret can join, and no call returns the secret
+/// again. `days` is available once a cluster upgrade is complete.
 #[utoipa::path(
     post,
     path = "/v1/groups/{group}/link",
@@ -61,9 +61,9 @@ pub(in crate::rest) async fn create(
     Ok((StatusCode::CREATED, Json(link)).into_response())
 }
 
-/// Ends the link of a group. Only for admins.
+/// Revokes a group's link. Only for admins.
 ///
-/// Members who have joined by the link stay. Without a link, the request changes nothing.
+/// Idempotent. Members who joined by the link remain.
 #[utoipa::path(
     delete,
     path = "/v1/groups/{group}/link",
@@ -84,8 +84,8 @@ pub(in crate::rest) async fn end(
 
 /// Returns the group of a link, without joining it.
 ///
-/// Fails with 404 `not_found` if the link is unknown, replaced or ended, and with 410 `gone` if it has
-/// expired.
+/// Fails with 404 `not_found` if the link is unknown, replaced or revoked, and with 410 `gone` if
+/// it has expired.
 #[utoipa::path(
     post,
     path = "/v1/groups/preview",
@@ -139,10 +139,9 @@ pub(super) async fn state_of(rest: &Rest, link: &LinkState) -> Result<GroupLinkS
 
 /// Joins a group by the secret of its link.
 ///
-/// Members get the same answer, so the request may be repeated. Fails with 404 `not_found` if the
-/// link is unknown, replaced or ended, with 403 `forbidden` if an admin has removed the caller since
-/// the link was created, with 410 `gone` if the link has expired, and with 413 `too_large` if the group
-/// is full.
+/// Fails with 404 `not_found` if the link is unknown, replaced or revoked, with 403 `forbidden` if
+/// an admin has removed the caller since the link was created, with 410 `gone` if the link has
+/// expired, and with 413 `too_large` if the group is full. Idempotent.
 #[utoipa::path(
     post,
     path = "/v1/groups/join",

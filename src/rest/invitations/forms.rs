@@ -47,7 +47,7 @@ pub(super) struct CreateInvitationRequest<'a> {
 /// Invitations that are open or have closed recently, without revoked ones.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct InvitationList {
-    /// The invitations, the oldest first.
+    /// The invitations, oldest first.
     pub invitations: Vec<InvitationSummary>,
     /// Value of `after` for the next page of an operator's list. Missing on the last page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -77,7 +77,7 @@ pub struct InvitationSummary {
     pub used_by: Vec<String>,
     /// Time of creation, in milliseconds since the Unix epoch.
     pub created_at: u64,
-    /// End of the validity, in milliseconds since the Unix epoch.
+    /// Expiry of the invitation, in milliseconds since the Unix epoch.
     pub expires_at: u64,
     /// Whether the invitation can be used.
     pub state: InvitationState,
@@ -91,7 +91,7 @@ pub enum InvitationState {
     Open,
     /// No use is left.
     Used,
-    /// The time is over.
+    /// The invitation has expired.
     Expired,
 }
 
@@ -126,7 +126,7 @@ pub(in crate::rest) struct InvitationPreview {
     pub(super) groups: Vec<InvitedGroup>,
     /// Number of people who can use the invitation in all.
     pub(super) uses: u16,
-    /// End of the validity, in milliseconds since the Unix epoch.
+    /// Expiry of the invitation, in milliseconds since the Unix epoch.
     pub(super) expires_at: u64,
 }
 

@@ -92,7 +92,7 @@ pub(in crate::rest) async fn create(
         ("id" = String, Path, description = "Id of the invitation."),
         (
             "by" = Option<String>, Query,
-            description = "User who has created it. Saves a search through all accounts.",
+            description = "Creator of the invitation. Avoids a search through all accounts.",
         ),
     ),
     responses((status = 204, description = "The invitation is revoked.")),

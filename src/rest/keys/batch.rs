@@ -47,8 +47,8 @@ struct ChainBatchRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Vec<User>, min_items = 1, max_items = 256)]
     users: Option<&'a RawValue>,
-    /// SHA-256 of the newest entry of each chain that the caller has, in small hexadecimal digits.
-    /// The order does not matter.
+    /// SHA-256 of the newest entry of each chain that the caller has, in lower-case hexadecimal
+    /// digits. The order does not matter.
     #[serde(borrow)]
     #[schema(value_type = Option<Vec<String>>, max_items = 256)]
     known: Option<&'a RawValue>,
@@ -129,8 +129,7 @@ impl<T> Gathered<T> {
 
 /// Returns the changed device chains of several users.
 ///
-/// Each user counts like one request for a device chain. Leaves out a chain if `known` has the
-/// SHA-256 of its newest entry, in hexadecimal digits.
+/// Omits a chain if `known` has the SHA-256 of its newest entry, in hexadecimal.
 #[utoipa::path(
     post,
     path = "/v1/chains",
@@ -159,10 +158,9 @@ pub(in crate::rest) async fn chains(
     Ok(Json(ChainBatchResponse { chains, later }).into_response())
 }
 
-/// Takes one key package of each device of several users.
+/// Claims one key package for each device of several users.
 ///
-/// Each user counts like one request for key packages, and the same single-use packages stay for
-/// others.
+/// Applies the rules and rate limit of the single call to each user.
 #[utoipa::path(
     post,
     path = "/v1/keys",

@@ -27,10 +27,10 @@ pub(in crate::rest) struct OutdatedMembersResponse {
     users: Vec<String>,
 }
 
-/// Lists the members of a group with a device at format 1. Only for members.
+/// Lists the group members who have a device with format 1. Only for members.
 ///
-/// Such a device also encrypts for bots that only write. A device counts if it is in its chain and has
-/// key packages. The list has no bots that only write.
+/// Such a device also encrypts for write-only bots. Counts only devices that are in their chain and
+/// have key packages, and never lists a write-only bot.
 #[utoipa::path(
     get,
     path = "/v1/groups/{group}/outdated",

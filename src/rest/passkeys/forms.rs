@@ -40,7 +40,7 @@ pub(super) struct ChallengeRequest<'a> {
 /// without attestation. Binary values are base64url.
 #[derive(Serialize, ToSchema)]
 pub(super) struct ChallengeResponse {
-    /// Signed state. Return it with the answer of the authenticator.
+    /// Signed state. Return it with the response of the authenticator.
     pub(super) state: String,
     /// Value of `challenge`.
     pub(super) challenge: String,
@@ -103,20 +103,20 @@ pub(super) struct PasskeyLoginRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<Device>)]
     pub(super) device: Option<&'a RawValue>,
-    /// Name of the device for people, which the list of devices shows.
+    /// Display name of the device.
     #[serde(borrow)]
     #[schema(value_type = Option<DeviceLabel>)]
     pub(super) label: Option<&'a RawValue>,
 }
 
-/// New passkey, and the caller's password or the answer of another passkey.
+/// New passkey, and the caller's password or the response of another passkey.
 #[derive(Deserialize, ToSchema)]
 pub(super) struct AddPasskeyRequest<'a> {
     /// New passkey, for a challenge with the purpose `add`.
     #[serde(borrow)]
     #[schema(value_type = NewPasskey)]
     pub(super) passkey: Option<&'a RawValue>,
-    /// Name of the passkey for people.
+    /// Display name of the passkey.
     #[serde(borrow)]
     #[schema(value_type = Option<DeviceLabel>)]
     pub(super) label: Option<&'a RawValue>,
@@ -130,14 +130,14 @@ pub(super) struct AddPasskeyRequest<'a> {
     pub(super) proof: Option<&'a RawValue>,
 }
 
-/// Ways in which a user can log in.
+/// Login methods of a user.
 #[derive(Serialize, ToSchema)]
 pub(super) struct PasskeyList {
     /// Whether the user has a password.
     pub(super) password: bool,
     /// Whether the user logs in at an external issuer, and so can have no password or passkey.
     pub(super) issuer: bool,
-    /// Passkeys, the oldest first.
+    /// Passkeys, oldest first.
     pub(super) passkeys: Vec<PasskeySummary>,
     /// Time for which the token of this request still counts as a fresh login, in milliseconds.
     pub(super) fresh_ms: u64,
@@ -148,7 +148,7 @@ pub(super) struct PasskeyList {
 pub(in crate::rest) struct PasskeySummary {
     /// Credential id, as base64url.
     id: String,
-    /// Name for people. Missing if the passkey has none.
+    /// Display name, if set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     label: Option<String>,

@@ -25,7 +25,7 @@ const TIME_MAX: u64 = 253_402_300_799_999;
 /// Complaint about a user or a group.
 #[derive(Deserialize, ToSchema)]
 pub(super) struct CreateReportRequest<'a> {
-    /// Id that makes a retry safe. Required unless the header `Idempotency-Key` is sent.
+    /// Idempotency key. Required unless the request has an `Idempotency-Key` header.
     #[serde(borrow)]
     #[schema(value_type = Cid, required = false)]
     pub(super) cid: Option<&'a RawValue>,
@@ -37,7 +37,7 @@ pub(super) struct CreateReportRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = String, pattern = "^(spam|abuse|illegal|other)$")]
     reason: Option<&'a RawValue>,
-    /// Words of the reporter, at most 1000 characters.
+    /// Reporter's comment, at most 1000 characters.
     #[serde(borrow)]
     #[schema(value_type = Option<String>, max_length = 1000)]
     comment: Option<&'a RawValue>,
@@ -104,7 +104,7 @@ pub struct ReportDetails {
     /// Reporter, subject and times.
     #[serde(flatten)]
     pub summary: ReportSummary,
-    /// Words of the reporter. Can be empty.
+    /// Reporter's comment. Can be empty.
     pub comment: String,
     /// Messages as the reporter quotes them.
     pub unverified_messages: Vec<ReportedMessage>,

@@ -50,10 +50,12 @@ pub(super) async fn get(
 
 /// Stores the next head of the caller's backup. The nodes then keep the listed files.
 ///
-/// Upload the files first. Fails with 409 `conflict` unless the head has the next number and the
-/// hash of the device chain's newest entry. Fails with 400 `bad_request` and the reason `missing` if
-/// a required file is not stored, and with 413 `too_large` above the limits. Fails with 403
-/// `forbidden` and the reason `disabled` if the operator has turned backups off.
+/// Upload the files first.
+///
+/// Fails with 409 `conflict` unless the head has the next number and the hash of the device chain's
+/// newest entry. Fails with 400 `bad_request` and the reason `missing` if a required file is not
+/// stored, and with 413 `too_large` above the limits. Fails with 403 `forbidden` and the reason
+/// `disabled` if the operator has turned backups off.
 #[utoipa::path(
     put,
     path = "/v1/backup",
@@ -84,7 +86,7 @@ pub(super) async fn write(
     Ok(Json(store(&rest, &user, &present, &text).await?))
 }
 
-/// Deletes the head of the caller's backup. It stays among the replaced heads for 30 days.
+/// Deletes the head of the caller's backup. It is kept among the replaced heads for 30 days.
 ///
 /// A new device chain has the same effect. The number `n` keeps counting.
 #[utoipa::path(
@@ -108,9 +110,9 @@ pub(super) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Returns the caller's replaced heads and device chains of the last 30 days, the newest first.
+/// Returns the caller's replaced heads and device chains of the last 30 days, newest first.
 ///
-/// The nodes keep the first replaced head of each day, and the first that a spare key has lost.
+/// Nodes keep the first replaced head of each day, and the first that a spare key has lost.
 #[utoipa::path(
     get,
     path = "/v1/backup/earlier",

@@ -15,7 +15,8 @@ pub(super) struct SpareKeyList {
     pub(super) spares: Vec<SpareKey>,
 }
 
-/// Spare key: a sleeping device that can approve a new one, and open the backup.
+/// Spare key: an offline key in the device chain that can approve a new device, and open the
+/// backup.
 #[derive(Serialize, ToSchema)]
 pub(in crate::rest) struct SpareKey {
     /// Name in the device chain.
@@ -72,7 +73,7 @@ pub(super) struct RecoverRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Device)]
     pub(super) device: Option<&'a RawValue>,
-    /// Name of the device for people.
+    /// Display name of the device.
     #[serde(borrow)]
     #[schema(value_type = DeviceLabel, required = false)]
     pub(super) label: Option<&'a RawValue>,
@@ -91,7 +92,7 @@ pub(super) struct RecoverRequest<'a> {
 pub(super) struct BackupResponse {
     /// Whether the cluster accepts new heads.
     pub(super) enabled: bool,
-    /// Number of the newest head, also after its deletion. 0 before the first head.
+    /// Number of the newest head, even after its deletion. 0 before the first head.
     pub(super) n: u64,
     /// Signed text of the newest head, or `null`.
     #[schema(required = true)]

@@ -49,7 +49,7 @@ impl LoginGate {
     }
 }
 
-/// Returns a challenge for a spare key, valid once and for 10 minutes on any node.
+/// Returns a single-use challenge for a spare key, valid for 10 minutes on any node.
 #[utoipa::path(
     post,
     path = "/v1/recover/challenge",
@@ -66,15 +66,16 @@ pub(super) async fn challenge(
     Ok(Json(RecoveryChallenge { challenge, timeout_ms: millis(CHALLENGE_LIFE) }))
 }
 
-/// Logs a user in with a spare key and returns an access token.
+/// Logs a user in with a spare key.
 ///
-/// The key signs the lines `rookery recover 1`, `user USER`, `device DEVICE` and `challenge
-/// CHALLENGE`. Fails with 401 `unauthenticated` for an unknown user as well as for a wrong key, and
-/// has the rate limits of a login. With 403 `forbidden`, `reason` tells why: the challenge is `used`
-/// or `expired`, the call is `disabled`, or the user must `sign_in` in another way first. A locked
+/// The key signs the lines `rookery recover 1`, `user USER`, `device DEVICE` and
+/// `challenge CHALLENGE`. If an older token replaced the key's chain within the last 14 days, this
+/// login restores that chain.
+///
+/// Fails with 401 `unauthenticated` for an unknown user as well as for a wrong key, and has the
+/// rate limits of a login. With 403 `forbidden`, `reason` says why: the challenge is `used` or
+/// `expired`, the call is `disabled`, or the user must `sign_in` in another way first. A locked
 /// account gets 403 without a reason.
-///
-/// The key of a chain that an older token has replaced within 14 days brings that chain back.
 #[utoipa::path(
     post,
     path = "/v1/recover",

@@ -56,17 +56,19 @@ impl Signer {
     }
 }
 
-/// Brings back the caller's device chain that an older token has replaced within 14 days.
+/// Restores the caller's device chain, if an older token replaced it within the last 14 days.
 ///
-/// A spare key of that chain signs the lines `rookery undo 1`, `user USER` and `chain HASH`, with the
-/// SHA-256 of the present chain's newest entry. Fails with 404 `not_found` for any other key.
+/// A spare key of that chain signs the lines `rookery undo 1`, `user USER` and `chain HASH`, with
+/// the SHA-256 of the current chain's newest entry.
+///
+/// Fails with 404 `not_found` for any other key.
 #[utoipa::path(
     post,
     path = "/v1/spares/undo",
     operation_id = "undo_new_chain",
     tag = "recovery",
     request_body(content = UndoRequest, example = json!({"signature": "Zt0a…"})),
-    responses((status = 204, description = "The spare key is in the present chain.")),
+    responses((status = 204, description = "The spare key is in the current chain.")),
     extensions(("x-codes" = json!(["not_found"]))),
 )]
 pub(super) async fn undo(
