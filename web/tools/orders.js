@@ -1,6 +1,9 @@
 // Runs seeded orders of a device's messages, and prints the shortest story for each kind of fault.
 //
 //   node tools/orders.js [--from SEED] [--seeds COUNT] [--seconds SECONDS] [--tabs present|released|mixed]
+//
+// `released` runs the library of the last release, and `mixed` both libraries on one database. Add a failed seed to
+// `tests/orders/seeds.js`. A new kind of step changes what each seed does, so also plant the bug in `judge.test.js`.
 
 import { parseArgs } from "node:util";
 import { Excuses } from "./excuses.js";

@@ -2,6 +2,25 @@
 //!
 //! A whole cluster runs in one thread, with the production rules and a random schedule from a seed.
 //! Time, network, disks, clients and crashes are simulated. Equal seeds give equal runs.
+//!
+//! A run injects faults of nodes, disks, zones, clocks, links, clients and groups. A third of the
+//! runs begin at an older level, and upgrade their nodes among the faults. Then all faults are
+//! repaired, and every message must arrive once and in order. More stages follow:
+//!
+//! - If each shard can spare a node, the promises about time are checked with the product's timers.
+//!   After a killed process, messages have their check marks within 2 s. Beside degraded nodes,
+//!   they arrive within 20 s, and no slow node leads a shard.
+//! - A third of the runs end with a lasting overload, in which a message may cost 1.5 writes on
+//!   average.
+//! - In another third, values become unreadable on all replicas but one, and must be repaired.
+//! - In the last third, no Raft message arrives for 20 s. Each waiting session may cause 45 timer
+//!   calls and requests, and keeps its socket until its node is isolated.
+//! - In every fourth run, one disk of three fills up, and no message may be refused.
+//! - In every sixth run, one replica is away while different mailboxes become unreadable on the
+//!   others. All must heal.
+//!
+//! `excuses.rs` lists the waived checks. A campaign of 60 seeds or more fails if over 5 % of its
+//! runs end with tolerated damage.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a broken promise is a panic")]
 #![allow(clippy::print_stdout, reason = "a program for the command line")]

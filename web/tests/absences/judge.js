@@ -1,4 +1,25 @@
 // Judge of absences: compares the screens of devices with the rules in `model.js`.
+//
+// At each visit:
+// - Each confirmed message is readable, is a placeholder, or has a gap line between its neighbours. A readable message
+//   stays readable. A gap line stands only where the device lacks a message, an erasure or a change of the group.
+// - A device that was invited and still has its keys reads each delivered message without its sender.
+// - No check mark claims more than happened. No device shows or stores a text that was not meant for its user.
+// - A device in the chain has published only key packages of its present key.
+// - No device shows a text after its timer, even offline. An erased text stays readable only where its erasure has
+//   expired, and a gap line shows that. A connected device stores neither an ended text nor its edit.
+// - No line warns of a reader or a key. Only a device that has missed a change of the group names somebody who joined
+//   while it was away.
+// - No device asks another user for a message that is older than both its own chain and 31 days.
+//
+// At the end, after all devices have met up to five times within three days:
+// - A gap remains only where neither another device of the user nor the backup has the message. All devices of a user
+//   know the same erasures.
+// - A placeholder remains only where, in addition, no device of the author has the message and may send it, or where
+//   one user blocks the other.
+// - An edit that has expired for a reader has arrived, if the author's device and the reader's chain are still there.
+// - Within eight quiet days, two pass in a row without a question. No device then keeps a question for another user's
+//   message.
 
 import { Excuses } from "../../tools/excuses.js";
 import { WORDS, wordIn } from "../walk/model.js";

@@ -1,4 +1,14 @@
-// Key budget: compares the key generations of a group with the events that justify one. `docs/internals/testing.md` states the budget.
+// Key budget: compares the key generations of a group with the events that justify one.
+//
+// Each generation takes a key package of every device in the group. Each of these events justifies one:
+// - The newest generation is a week old.
+// - A member joins or leaves, a member's device chain changes, mailboxes are renewed, or a browser profile is restored.
+//   Several of these in visits without a message count as one.
+// - A device asks for messages after its approval, recovery or restore, or after its key packages have ended. The
+//   number of answering authors does not matter.
+//
+// A question, a failed answer, a block or a privacy setting justifies none. A device that could not know the newest
+// generation can begin one with a lower number, which the others do not use. That counts as an excuse.
 
 import { DAY, HOUR } from "./ageing-node.js";
 

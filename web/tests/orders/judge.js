@@ -1,6 +1,9 @@
 // Judge of an order: compares the list, the open chats, a fresh tab and the database with the log of the node.
 //
 // After a restore, the device can have seen the lost entries or not. For what these touch, the views must only agree.
+//
+// The list is compared before any chat opens. The database must have no erased or deleted text. The node must have the
+// messages in the order of writing, and no discarded one.
 
 import { DIRECT, GROUP, inOrder, isSilent } from "./node.js";
 

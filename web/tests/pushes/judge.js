@@ -1,4 +1,13 @@
 // Judge of the pushes: compares a phone's notifications with the messages that were sent. It reads only what a person would.
+//
+// - No notification has a line twice, sounds without news, or shows a read, erased or hidden text.
+// - After each push, a notification is visible. If the phone has reached a node, each unread chat is announced unless
+//   it is muted, and the read ones are gone.
+// - Half a minute into a visit, no read or erased line is left.
+// - After the logout, the tray and the record of announced messages are empty.
+//
+// It counts an excuse where a platform leaves no choice: an iPhone sounds for each push, and keeps a read line beside
+// an unread one. A service can also drop the last push, and a worker without a node cannot know what is read.
 
 import { Excuses } from "../../tools/excuses.js";
 

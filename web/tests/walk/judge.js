@@ -1,4 +1,14 @@
 // Judge of a walk: compares each open view with a freshly opened one and with the model, and searches each disk.
+//
+// No storage may have an erased or deleted text, and no log of the node a clear one. The judge looks up to six times,
+// because devices need time to catch up, but a safety fault counts in any look. A crash, a hang or more than 100
+// temporary refusals fail a walk.
+//
+// - A restore or a rollback excuses only what preceded it.
+// - A deleted message is a safety fault once the device has written or decrypted the deletion, and has had time for it.
+//   It may return only from a backup that never had the deletion, after all devices of that time are lost.
+// - A period outside the group excuses the refusal of messages written before its end, and timers that were set or
+//   encrypted without the user.
 
 import { isReaderLine } from "../../e2ee/reader-watch/rules.js";
 import { Excuses } from "../../tools/excuses.js";
