@@ -1,4 +1,5 @@
-// Tests of the README's commands and of the small examples, on three nodes from the root `cluster.toml`.
+// Tests of a newcomer's first commands: the README's client on `dev`, and the small examples on three nodes from the
+// root `cluster.toml`.
 
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
@@ -9,7 +10,7 @@ import { dirname, join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { program, skip } from "../client/tests/cluster.js";
+import { program, skip, start } from "../client/tests/cluster.js";
 import { reservePorts } from "../client/tests/ports.js";
 import { becomes, eventually } from "./support/eventually.js";
 
@@ -28,8 +29,8 @@ describe("the README", { skip }, () => {
   const shell = (line) => run("bash", ["-ec", line], { cwd: folder }).catch((failure) => failure);
 
   /** Returns the commands of the block below a heading, and a pattern for each line of their output. */
-  async function blockOf(heading) {
-    const section = (await read("README.md")).split(`## ${heading}\n`)[1];
+  async function blockOf(page, heading) {
+    const section = (await read(page)).split(`## ${heading}\n`)[1];
     const lines = /```console\n(.*?)\n```/s.exec(section)[1].split(/(?<!\\)\n/);
     const pattern = (line) => new RegExp(line.replace(/[^\w\s…]/g, "\\$&").replaceAll("…", ".*"));
     return {
@@ -60,12 +61,12 @@ describe("the README", { skip }, () => {
     await ports.release();
   });
 
-  test("starts three nodes with the web chat, and the first two name the missing one", async () => {
-    const { commands, output } = await blockOf("Run a cluster");
+  test("links to commands that start three nodes with the web chat, and the first two name the missing one", async () => {
+    const { commands, output } = await blockOf("docs/getting-started.md", "Start nodes by hand");
     const [a, b, c, status] = commands;
-    const start = (line) =>
+    const launch = (line) =>
       groups.push(spawn("bash", ["-c", `${line}\nwait`], { cwd: folder, detached: true, stdio: "ignore" }));
-    [a, b].forEach(start);
+    [a, b].forEach(launch);
     const waiting = await becomes(
       () => shell(status).then(({ stdout, stderr }) => stdout + stderr),
       /first start is waiting for node c:/,
@@ -73,17 +74,22 @@ describe("the README", { skip }, () => {
     assert.doesNotMatch(waiting, /chat survives|majority/);
     await becomes(() => readFile(join(folder, "a.log"), "utf8"), /first start: waiting.* missing="c"/);
 
-    start(c);
+    launch(c);
     await prints(status, output);
     await eventually(async () => (await fetch(`${url}/readyz`)).ok);
     const page = await fetch(url);
     assert.deepEqual([page.status, new URL(page.url).pathname], [200, "/chat/"]);
   });
 
-  test("sends a message over the socket", async () => {
-    const { commands, output } = await blockOf("Write a client");
+  test("registers a user on the cluster of `dev`, and sends a message over the socket", async (t) => {
+    const dev = await start(1, "", { isDefault: true });
+    t.after(() => dev.stop());
+    const { commands, output } = await blockOf("README.md", "Write a client");
+    const [register, send] = commands.map((line) => line.replace(new URL(url).host, new URL(dev.urls[0]).host));
+    const { stdout: token } = await shell(`${register}\nprintf %s "$token"`);
+    assert.match(token, /^eyJ/);
     // wscat waits only two seconds for answers, and a retry has the same effect.
-    await prints(commands.join("\n"), output);
+    await prints(`token=${token}\n${send}`, output);
   });
 
   for (const [language, command, lacks] of [
