@@ -2,7 +2,7 @@
 //!
 //! Releases name pages in errors, in `cluster.toml`, in packages and at `/v1/docs/protocol`. They
 //! stay in use after today's code has stopped printing a name, so these lists only grow.
-//! They begin with version 0.4.0. The compatibility page lists the paths that have gone.
+//! They begin with version 0.4.0.
 
 use crate::check;
 use crate::markdown::{links, titles};
