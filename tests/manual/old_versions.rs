@@ -1,19 +1,18 @@
-//! Old versions: the guide describes today's product, so it names no earlier release and no level.
-//!
-//! The README at the root is no guide page, because its figures name the version that they measured.
+//! Old versions: the manual describes today's product, so it names no earlier release and no level.
 
 use crate::check;
 use crate::markdown::prose;
 use crate::repository::{PAGES, read};
 
-/// Returns whether a page belongs to the guide. Its folder decides, except for the reference pages
-/// that released nodes expect in `docs/clients`.
-fn is_guide(page: &str) -> bool {
-    match page.rsplit_once('/') {
-        Some(("docs" | "docs/use" | "docs/operate", _)) => true,
-        Some(("docs/clients", name)) => name != "http-api.md" && !name.ends_with("-format.md"),
-        _ => false,
-    }
+/// Pages about older versions, and pages whose figures name the version that they measured.
+const EXEMPT: &[&str] = &[
+    "docs/reference/benchmarking.md",
+    "docs/reference/compatibility.md",
+    "docs/reference/performance.md",
+];
+
+fn is_checked(page: &str) -> bool {
+    page == "README.md" || (page.starts_with("docs/") && !EXEMPT.contains(&page))
 }
 
 /// Returns the versions in the changelog's headings, except the current one.
@@ -40,11 +39,11 @@ fn numbered_levels(line: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_guide_names_no_old_version_and_no_level() {
+fn the_manual_names_no_old_version_and_no_level() {
     let changelog = read("CHANGELOG.md");
     let old_versions = old_versions(&changelog, env!("CARGO_PKG_VERSION"));
     assert!(old_versions.contains(&"0.1.0"), "releases not found in the changelog");
-    let found = PAGES.keys().filter(|page| is_guide(page)).flat_map(|page| {
+    let found = PAGES.keys().filter(|page| is_checked(page)).flat_map(|page| {
         let remarks = remarks(&read(page), &old_versions);
         remarks.into_iter().map(move |remark| format!("{page}: {remark}"))
     });
@@ -74,12 +73,11 @@ fn planted_versions_and_levels_are_found() {
 }
 
 #[test]
-fn the_folder_decides_whether_a_page_is_in_the_guide() {
-    for page in ["README", "use/new", "operate/new", "clients/new"] {
-        assert!(is_guide(&format!("docs/{page}.md")), "{page}");
+fn new_pages_of_the_manual_are_checked() {
+    for page in ["README.md", "docs/new.md", "docs/reference/new.md", "docs/internals/new.md"] {
+        assert!(is_checked(page), "{page}");
     }
-    for page in ["reference/new", "internals/new", "clients/http-api", "clients/new-format"] {
-        assert!(!is_guide(&format!("docs/{page}.md")), "{page}");
+    for page in ["CHANGELOG.md", "docs/reference/compatibility.md"] {
+        assert!(!is_checked(page), "{page}");
     }
-    assert!(!is_guide("README.md"));
 }
