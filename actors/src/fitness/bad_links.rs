@@ -2,6 +2,11 @@
 //!
 //! Sessions and shard leaders need direct links to all leaders. So one end of each bad link gives up
 //! both, and the remaining nodes have good links to each other. The choice is a greedy vertex cover.
+//!
+//! The end with more bad links gives way. A tie goes to the node that is already unfit, then to the
+//! one with queues on more of its links, then to the receiver of a queue, and finally to the one
+//! that joined later. A slow link shows only through its queues, so its node can pass its probation
+//! while the link is still slow, and become unfit again.
 
 use std::collections::BTreeMap;
 

@@ -62,6 +62,8 @@ impl incarnation::Port for Port {
     }
 
     fn outdated(&self) {
+        // Only the start that has cut an invalid last batch can tell damage from an older copy. If
+        // the node restarts before it reaches the others, it is refused as an older copy.
         if self.damage.suspects_journal() {
             tracing::error!(
                 "the last batch of the journal was damaged: the next start repairs this"
