@@ -18,6 +18,8 @@ const TYPE_NAMES = {
 };
 /** Words by which a description marks an integer as a time. The tables name the type instead. */
 const TIME = /,? in milliseconds since the Unix epoch/;
+/** Start of a paragraph that lists the errors of a call. Each error explains itself, so the manual omits them. */
+const ERRORS = /^Fails (with|like) /;
 /** Most values that a type lists. More would not fit into the column, and need a table of their own. */
 const LISTED_VALUES_MAX = 5;
 
@@ -119,10 +121,10 @@ function variantTables(variants, schemas, head) {
     fields.flatMap((field) => (isCommon(field) ? [] : label(field))).join(", "),
     oneLine(variants[index].description),
   ]);
-  const tagRow = [tag, "text", "One of the values below, which decides the further fields."];
+  const tagRow = [tag, "text", "One of the values below, which determines the other fields."];
   return [
     table([head, "type", "meaning"], [...fieldRows(common, schemas, 0), tagRow]),
-    table([tag, "further fields", "meaning"], rows),
+    table([tag, "other fields", "meaning"], rows),
   ].join("\n\n");
 }
 
@@ -169,13 +171,23 @@ function callRow(name, call, schemas) {
   ];
 }
 
-/** Returns the lines of a list with the description and the parameters of a call. @param {string} name @param {Json} call */
-function callDetails(name, call) {
-  const parameters = queryOf(call)
-    .filter(({ description }) => description)
-    .map(({ name, description }) => `  - ${code(name)}: ${oneLine(description)}`);
-  if (!call.description && !parameters.length) return [];
-  return [`- ${code(name)}: ${oneLine(call.description)}`.trimEnd(), ...parameters];
+/**
+ * Returns the lines of a list that describes some calls. A parameter that several calls share is described once.
+ *
+ * @param {[string, Json][]} calls
+ */
+function callDetails(calls) {
+  const described = new Set();
+  return calls.flatMap(([name, call]) => {
+    const paragraphs = /** @type {string} */ (call.description ?? "").split("\n\n");
+    const description = oneLine(paragraphs.filter((paragraph) => !ERRORS.test(paragraph)).join(" "));
+    const parameters = queryOf(call)
+      .filter(({ description }) => description)
+      .map(({ name, description }) => `  - ${code(name)}: ${oneLine(description)}`)
+      .filter((line) => !described.has(line));
+    for (const line of parameters) described.add(line);
+    return description || parameters.length ? [`- ${code(name)}: ${description}`.trimEnd(), ...parameters] : [];
+  });
 }
 
 /**
@@ -188,7 +200,7 @@ export function callTable(calls, schemas) {
   const heads = ["call", "effect", "takes", "returns"];
   const withoutEmptyColumns = (/** @type {string[]} */ cells) => cells.filter((_, at) => rows.some((row) => row[at]));
   const overview = table(withoutEmptyColumns(heads), rows.map(withoutEmptyColumns));
-  const details = calls.flatMap(([name, call]) => callDetails(name, call)).join("\n");
+  const details = callDetails(calls).join("\n");
   return details
     ? `${overview}\n\n<details><summary>More about these calls</summary>\n\n${details}\n\n</details>\n`
     : overview;
