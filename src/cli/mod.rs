@@ -275,8 +275,8 @@ enum Command {
     Files(files::Options),
     /// Trace one message: when it was accepted, and which devices have it.
     ///
-    /// Shows no content. The message id is in the reply to the sender, in each event about the
-    /// message, and in the message's menu in the web chat.
+    /// Shows no content. The message id is in the reply to the sender, and in each event about the
+    /// message.
     #[command(
         after_help = "Example: rookery explain 01KDVDNA3V1HEAD8X4A1JH69RE --user bob --config cluster.toml"
     )]
