@@ -5,6 +5,8 @@
 //! The sender gets a check mark when a majority of these nodes has the message on disk. So one node
 //! may fail at any time: no confirmed message is lost, and none is delivered twice.
 //!
+//! This crate is internal: its items can change with any version.
+//!
 //! # Path of a message
 //!
 //! ```text

@@ -1,5 +1,7 @@
 //! Chat core: actors, mailboxes, consensus and storage, without HTTP, WebSocket or JSON.
 //!
+//! This crate is internal: its items can change with any version.
+//!
 //! # The three actors
 //!
 //! | actor | holds in memory | stored counterpart |
