@@ -1,19 +1,19 @@
 //! Config: reads and validates the configuration file `cluster.toml`.
 //!
-//! Owns      nothing; the `Settings` are read once, at the start, and never change.
+//! Owns      nothing; the `Config` is read once, at the start, and never changes.
 //! Promises  every number is in its range (`ranges`); no two nodes share a name, an address or a
 //!           data directory.
 //! Never     guesses: an unknown key is an error, and no secret has a fixed default.
 //! Fails by  returning all errors of the file at once, each with line and key.
 
 mod acme;
-mod added;
 mod admin;
 mod auth;
 mod backup;
 mod check;
 mod dev;
 mod http;
+mod loader;
 mod lookalikes;
 mod media;
 mod node;
@@ -25,7 +25,6 @@ mod push;
 mod ranges;
 mod reader;
 mod secret;
-mod settings;
 mod shared_settings;
 mod storage;
 #[cfg(test)]
@@ -55,7 +54,6 @@ pub use problem::{ConfigError, Problem, Warning};
 pub use published_secrets::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
 pub use push::Push;
 pub use secret::Secret;
-pub use settings::Settings;
 pub(crate) use shared_settings::setting_of;
 pub use storage::{Storage, disk_size};
 pub use tls::Tls;
@@ -77,8 +75,7 @@ pub fn is_of_setup(file: &Path) -> bool {
     std::fs::read_to_string(file).is_ok_and(|text| text.contains(SETUP_MARK))
 }
 
-/// The settings of `cluster.toml` that have a public field. The nodes of a cluster can share one
-/// file. [`Settings`] has the other keys, too.
+/// All settings of `cluster.toml`. The nodes of a cluster can share one file.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
@@ -89,7 +86,7 @@ pub struct Config {
     pub nodes: Vec<Node>,
     /// Authentication.
     pub auth: Auth,
-    /// Token and audit log of operators.
+    /// Name, token and audit log of operators.
     #[serde(default)]
     pub admin: Admin,
     /// Retention and size of mailboxes.
@@ -420,16 +417,6 @@ impl Config {
     #[must_use]
     pub const fn is_single(&self) -> bool {
         self.nodes.len() == 1 && self.cluster.peers.is_empty()
-    }
-
-    /// Reads and validates a file, and makes its paths absolute. The error lists every wrong line.
-    pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        Settings::load(path).map(Self::from)
-    }
-
-    /// Validates a text. `file` is the file name for error messages.
-    pub fn parse(file: &str, text: &str) -> Result<Self, ConfigError> {
-        Settings::parse(file, text).map(Self::from)
     }
 
     /// Returns the configuration text of a development cluster on loopback. Node `i`, from 0,

@@ -40,7 +40,7 @@ use tokio::task::JoinHandle;
 
 use crate::admin::{self, ClockSteps, Recorder};
 use crate::auth::Tokens;
-use crate::config::{self, Config, Settings};
+use crate::config::{self, Config};
 use crate::gateway::{self, ConnectionRegistry, GatewayEnv, Sessions};
 use crate::push::WebPush;
 use crate::relay::Relay;
@@ -72,14 +72,9 @@ pub struct Control {
     pub joins: bool,
 }
 
-/// Like [`run_with`], for a [`Config`].
-pub fn run(config: Config, name: &str, control: Control) -> Result<(), NodeError> {
-    run_with(config.into(), name, control)
-}
-
 /// Runs the node `name` until it is told to stop, then moves its clients to other nodes and stops
 /// it.
-pub fn run_with(config: Settings, name: &str, control: Control) -> Result<(), NodeError> {
+pub fn run(config: Config, name: &str, control: Control) -> Result<(), NodeError> {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(other)?;
     let ended = runtime.block_on(serve(config, name, control));
@@ -87,7 +82,7 @@ pub fn run_with(config: Settings, name: &str, control: Control) -> Result<(), No
     ended
 }
 
-async fn serve(config: Settings, name: &str, control: Control) -> Result<(), NodeError> {
+async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeError> {
     let Control { mut stop, reload, joins } = control;
     test_faults::set_wall_clock();
     let (me, own) = config.node(name).map(|(id, node)| (id, node.clone()))?;
@@ -117,7 +112,7 @@ async fn serve(config: Settings, name: &str, control: Control) -> Result<(), Nod
     let registry = ConnectionRegistry::new(started);
     let (sessions_supervisor, _running) = SessionsSupervisor::start(&node, &registry).await?;
     let (sockets, metrics) = (Arc::clone(&registry), recorder.clone());
-    let view = View::new((*config).clone(), &own, &node, sockets, metrics, certificates.clone());
+    let view = View::new(config.clone(), &own, &node, sockets, metrics, certificates.clone());
 
     let mut background = vec![
         tokio::spawn(view.clone().keep(node.store().journal.clone())),
@@ -169,7 +164,7 @@ fn with_cluster_clock(tokens: Tokens, router: Router) -> Arc<Tokens> {
 /// Waits for a plausible clock. Then starts the node on a thread of its own, because
 /// reading the disk blocks.
 async fn start(
-    config: &Settings,
+    config: &Config,
     options: impl FnOnce() -> chat::Options,
 ) -> Result<chat::Node, NodeError> {
     unset_clock::wait(config).await;
@@ -196,7 +191,7 @@ async fn stop_or_failure(
 }
 
 fn rest(
-    config: &Settings,
+    config: &Config,
     own: &config::Node,
     router: &Router,
     tokens: &Arc<Tokens>,
@@ -206,7 +201,7 @@ fn rest(
     let urls =
         move || cluster.nodes().nodes.values().map(|node| node.contact.url.clone()).collect();
     let nodes = config.http.chat.then(|| Arc::new(urls) as rest::NodeUrls);
-    Rest::of(config, Arc::new(router.clone()), Arc::clone(tokens))
+    Rest::new(config, Arc::new(router.clone()), Arc::clone(tokens))
         .with_nodes(nodes)
         .with_relay(config, own)
         .with_web_push(senders.web.clone())

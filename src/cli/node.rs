@@ -7,7 +7,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
-use rookery::config::Settings;
+use rookery::config::Config;
 use rookery::node::{Control, NodeError};
 use rookery::{audit, log_queue, pages};
 use tokio::sync::mpsc;
@@ -23,7 +23,7 @@ const JOINS: &str = "ROOKERY_JOINS";
 pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     // Must run before other threads start: the system-call filter applies to the whole process.
     let fsync = actors::store::install_real_fsync();
-    let loaded = config_file::load_settings(config)?;
+    let loaded = config_file::load(config)?;
     let log = Log::start(loaded.process.log_format)?;
     log.configure(&loaded.process.log);
     if let Err(error) = fsync {
@@ -35,7 +35,7 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     })
 }
 
-fn serve(config: Settings, file: &Path, name: &str, log: Log, exit_with_stdin: bool) -> Outcome {
+fn serve(config: Config, file: &Path, name: &str, log: Log, exit_with_stdin: bool) -> Outcome {
     data_mark::require_data(&config)?;
     let (_, own) = config.node(name).map_err(|error| Failure::configuration(error.to_string()))?;
     for warning in &config.warnings {
@@ -65,7 +65,7 @@ fn serve(config: Settings, file: &Path, name: &str, log: Log, exit_with_stdin: b
         .map_err(|error| Failure::new(format!("cannot install signal handlers: {error}")))?;
     data_mark::record_at_start(&config);
     let joins = std::env::var_os(JOINS).is_some();
-    let ended = rookery::node::run_with(config, name, Control { stop, reload, joins });
+    let ended = rookery::node::run(config, name, Control { stop, reload, joins });
     audit::flush();
     match ended {
         Err(NodeError::Misplaced) => Err(join()),
@@ -87,8 +87,8 @@ fn join() -> Failure {
 }
 
 /// Reads the configuration file again and applies its log filter. An invalid file changes nothing.
-fn reload_config(log: &Log, file: &Path, running: &Settings) {
-    let new = match Settings::load(file) {
+fn reload_config(log: &Log, file: &Path, running: &Config) {
+    let new = match Config::load(file) {
         Ok(config) => config,
         Err(error) => {
             tracing::error!(%error, "configuration not reloaded: the previous settings stay in use");

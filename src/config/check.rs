@@ -41,7 +41,7 @@ pub(super) fn check(config: &Config, page: &Page<'_>) -> Findings {
     auth::check(&mut findings, &config.auth);
     auth::passkeys(&mut findings, &config.auth, &config.nodes);
     http::check(&mut findings, &config.http);
-    push::check(&mut findings, config, page);
+    push::check(&mut findings, config);
     media::check(&mut findings, config);
     turn::check(&mut findings, config);
     findings

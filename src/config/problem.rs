@@ -7,7 +7,6 @@ use miette::{Diagnostic, NamedSource, SourceSpan};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error};
 
-use super::added::{self, Added};
 use super::reader::{ReadError, ReadOutcome};
 use super::{lookalikes, node_names, ranges};
 
@@ -156,7 +155,7 @@ impl<'a> Page<'a> {
 
     fn misfit(&self, ReadError { error, found_at, .. }: &ReadError) -> Problem {
         let KeySpan { key, span } = found_at;
-        let mut what = added::list_keys::<Added>(key, in_a_line(error));
+        let mut what = in_a_line(error);
         // The library's text is clear for unknown and missing keys, but not for values of a wrong
         // type.
         if what.starts_with("invalid")

@@ -15,8 +15,8 @@ const BROWSERS: [&str; 5] = [
     "*.notify.windows.com",
 ];
 
-/// Key of the time that a device has to acknowledge a message.
-pub(super) const AFTER_KEY: &str = "push.push_after";
+/// Default of `push_after`.
+const AFTER: Duration = Duration::from_secs(20);
 
 /// Notifications for devices that have not acknowledged a message.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -26,9 +26,9 @@ pub struct Push {
     pub url: Option<String>,
     /// Secret that signs the requests to that service, 16 to 1024 bytes.
     pub secret: Option<Secret>,
-    /// Time that a device has to acknowledge a message, 100 ms to 1 h.
-    #[serde(rename = "push_after", deserialize_with = "units::span")]
-    pub after: Duration,
+    /// Time that a device has to acknowledge a message, 100 ms to 1 h; `None` if the file sets none.
+    #[serde(deserialize_with = "units::optional_span")]
+    pub(super) push_after: Option<Duration>,
     /// Time that a push service has to answer, 100 ms to 60 s.
     #[serde(deserialize_with = "units::span")]
     pub timeout: Duration,
@@ -45,7 +45,7 @@ impl Default for Push {
         Self {
             url: None,
             secret: None,
-            after: Duration::from_secs(20),
+            push_after: None,
             timeout: Duration::from_secs(5),
             web: None,
             web_hosts: BROWSERS.map(str::to_owned).to_vec(),
@@ -54,11 +54,25 @@ impl Default for Push {
     }
 }
 
+impl Push {
+    /// Returns the time that a device has to acknowledge a message.
+    #[must_use]
+    pub fn after(&self) -> Duration {
+        self.push_after.unwrap_or(AFTER)
+    }
+}
+
 impl Config {
     /// Returns whether the nodes notify browsers (Web Push).
     #[must_use]
     pub fn notifies_browsers(&self) -> bool {
         self.push.web.unwrap_or(self.http.chat)
+    }
+
+    /// Returns whether browsers can be notified before `push_after`. A time that the operator has
+    /// set holds for them, too.
+    pub(crate) fn pushes_promptly(&self) -> bool {
+        self.notifies_browsers() && self.push.push_after.is_none()
     }
 
     /// Returns the address of the operator for the push services of browsers. Default: the first

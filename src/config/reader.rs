@@ -8,7 +8,6 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer, Error};
 
 use super::Config;
-use super::added::{self, Added};
 use super::problem::{Finding, Findings, KeySpan, split_index};
 
 /// Maximum number of reported read errors.
@@ -27,8 +26,6 @@ node = [{ name = "", listen = "192.0.2.1:1", cluster_listen = "192.0.2.1:2", dat
 pub(super) struct ReadOutcome {
     /// Configuration with placeholders for unreadable values; `None` if placeholders did not help.
     pub(super) config: Option<Config>,
-    /// Values of the added keys; defaults for unreadable ones.
-    pub(super) added: Added,
     /// Read errors.
     pub(super) misfits: Vec<ReadError>,
 }
@@ -49,8 +46,8 @@ impl ReadOutcome {
         let mut mended = document.clone();
         let mut misfits: Vec<ReadError> = Vec::new();
         loop {
-            let error = match read(mended.clone()) {
-                Ok((config, added)) => return Self { config: Some(config), added, misfits },
+            let error = match Config::deserialize(Deserializer::from(mended.clone())) {
+                Ok(config) => return Self { config: Some(config), misfits },
                 Err(error) => error,
             };
             let found_at = KeySpan::of(document, error.span());
@@ -62,7 +59,7 @@ impl ReadOutcome {
             }
             let stand_ins = DeTable::parse(STAND_INS).ok().map(Spanned::into_inner);
             if !goes_on || mend(mended.get_mut(), stand_ins, &key).is_none() {
-                return Self { config: None, added: Added::default(), misfits };
+                return Self { config: None, misfits };
             }
         }
     }
@@ -79,11 +76,6 @@ impl ReadOutcome {
             |finding: &Finding| self.misfits.iter().any(|misfit| of_it(finding, &misfit.mended));
         findings.wrong.retain(|finding| !stand_in(finding));
     }
-}
-
-fn read(mut document: Spanned<DeTable<'_>>) -> Result<(Config, Added), Error> {
-    let added = added::take(&mut document)?;
-    Ok((Config::deserialize(Deserializer::from(document))?, added))
 }
 
 /// Whether the default of `key` is derived from the key `from` of the same node.

@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use super::{Auth, Config, Issuer, Limits, Secret, Settings};
+use super::{Auth, Config, Issuer, Limits, Secret};
 
 /// Keys, each with a text of its value. The texts can have secrets.
 type Values = Vec<(&'static str, String)>;
@@ -27,10 +27,10 @@ pub(crate) fn setting_of(key: &str) -> &str {
     key.split_once('#').map_or(key, |(setting, _aspect)| setting)
 }
 
-impl Settings {
+impl Config {
     /// Returns the shared settings, with their defaults. A missing section has only its own key.
     pub(crate) fn shared_settings(&self) -> Values {
-        let Config { admin, backup, http, media, push, .. } = &**self;
+        let Config { admin, backup, http, media, push, .. } = self;
         let turn = self.turn.clone().unwrap_or_default();
         let mut others = texts(&[
             ("admin.name", &self.operator_name()),
@@ -40,7 +40,7 @@ impl Settings {
             ("http.former_urls", &unordered(&http.former_urls)),
             ("http.group_link_url", &http.group_link_url),
             ("http.previews", &http.previews),
-            ("push.push_after", &push.after),
+            ("push.push_after", &push.after()),
             ("push.url", &push.url),
             ("push.web", &push.web),
             ("push.web_hosts", &unordered(&push.web_hosts)),
@@ -154,7 +154,7 @@ mod tests {
         let text = format!(
             "{EXAMPLE}\n[auth.issuer]\njwks_url = 'https://id.test'\nissuer = 'i'\naudience = 'a'"
         );
-        let shared = Settings::parse("my.toml", &text).unwrap().shared_settings();
+        let shared = Config::parse("my.toml", &text).unwrap().shared_settings();
         let shared: BTreeSet<&str> = shared.iter().map(|(key, _)| setting_of(key)).collect();
         let (mut section, mut count) = ("", 0);
         for line in EXAMPLE.lines().map(|line| line.strip_prefix('#').unwrap_or(line)) {
@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn a_push_time_that_is_set_to_its_default_differs_only_in_a_key_of_its_own() {
         let shared = |more: &str| {
-            let settings = Settings::parse("my.toml", &format!("{EXAMPLE}\n{more}")).unwrap();
+            let settings = Config::parse("my.toml", &format!("{EXAMPLE}\n{more}")).unwrap();
             BTreeSet::from_iter(settings.shared_settings())
         };
         let (unset, set) = (shared(""), shared("[push]\npush_after = '20s'"));
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn released_keys_keep_their_texts() {
         let text = EXAMPLE.replace("\n[admin]\n", "\n[admin]\nname = 'Ann'\n");
-        let shared = Settings::parse("my.toml", &text).unwrap().shared_settings();
+        let shared = Config::parse("my.toml", &text).unwrap().shared_settings();
         for (key, text) in [("admin.name", "Some(\"Ann\")"), ("push.push_after", "20s")] {
             assert!(shared.contains(&(key, text.to_owned())), "{key}");
         }

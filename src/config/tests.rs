@@ -650,12 +650,15 @@ fn a_push_service_has_an_address_a_secret_and_spans() {
     let with = |more: &str| format!("{EXAMPLE}\n{PUSH}{more}");
     let config = Config::parse("my.toml", &with("")).unwrap();
     let push = &config.push;
-    assert_eq!((push.after, push.timeout), (Duration::from_secs(20), Duration::from_secs(5)));
+    assert_eq!((push.after(), push.timeout), (Duration::from_secs(20), Duration::from_secs(5)));
     assert!(config.warnings.iter().all(|warning| !warning.key.starts_with("push")));
     assert!(!format!("{config:?}").contains("0123456789abcdef"));
     let parsed = Config::parse("my.toml", &with("push_after = \"2m\"\ntimeout = \"1500ms\"\n"));
     let push = parsed.unwrap().push;
-    assert_eq!((push.after, push.timeout), (Duration::from_secs(120), Duration::from_millis(1500)));
+    assert_eq!(
+        (push.after(), push.timeout),
+        (Duration::from_secs(120), Duration::from_millis(1500))
+    );
     assert_eq!(Config::parse("my.toml", EXAMPLE).unwrap().push.url, None, "disabled by default");
 
     let refused = |text: &str, key: &str, says: &str| {

@@ -64,3 +64,10 @@ pub(super) fn span<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Er
     let read = read.map(|(number, unit)| Duration::from_millis(u64::from(number) * unit));
     read.ok_or_else(|| D::Error::invalid_value(Unexpected::Str(&text), &"a number and its unit"))
 }
+
+/// Reads an optional whole number with its unit.
+pub(super) fn optional_span<'de, D: Deserializer<'de>>(
+    from: D,
+) -> Result<Option<Duration>, D::Error> {
+    span(from).map(Some)
+}

@@ -6,10 +6,10 @@ use actors::facts::{self, Facts, Hash};
 use actors::ids::millis;
 use aws_lc_rs::hmac;
 
-use crate::config::{Durability, Node, Secret, Settings};
+use crate::config::{Config, Durability, Node, Secret};
 
 /// Returns the settings that this node shows to the others. The secrets are keyed hashes.
-pub(super) fn of(config: &Settings) -> Facts {
+pub(super) fn of(config: &Config) -> Facts {
     let durability = match config.storage.durability {
         Durability::Disk => "disk",
         Durability::Memory => "memory",
@@ -73,7 +73,7 @@ mod tests {
     /// Returns the facts of the example with one text replaced.
     fn with(from: &str, to: &str) -> Facts {
         assert!(EXAMPLE.contains(from), "{from} is not in cluster.toml");
-        let config = Settings::parse("my.toml", &EXAMPLE.replacen(from, to, 1));
+        let config = Config::parse("my.toml", &EXAMPLE.replacen(from, to, 1));
         of(&config.unwrap_or_else(|error| panic!("{error}")))
     }
 

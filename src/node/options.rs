@@ -22,7 +22,7 @@ const READERS_MAX: usize = 32;
 
 /// Returns the options of the chat core.
 pub(super) fn of(
-    config: &config::Settings,
+    config: &Config,
     me: NodeId,
     own: &config::Node,
     joins: bool,
@@ -87,7 +87,7 @@ pub(super) fn of(
 }
 
 /// Returns the options for which `chat::Options` has no field.
-pub(super) fn extra(config: &config::Settings) -> chat::ExtraOptions {
+pub(super) fn extra(config: &Config) -> chat::ExtraOptions {
     let mut extra = chat::ExtraOptions::default();
     extra.pushes_promptly = config.pushes_promptly();
     extra.mention_reader = Some(crate::push::mentions);

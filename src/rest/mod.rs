@@ -50,7 +50,7 @@ use utoipa_axum::routes;
 use crate::api::{Api, SharedApi, finish, health, in_common, with_cors};
 use crate::auth::Tokens;
 use crate::auth::passkeys::RelyingParty;
-use crate::config::{Config, Inviters, Settings, host_of_url};
+use crate::config::{Config, Inviters, host_of_url};
 use crate::protocol::group_links::GroupLinks;
 use crate::push::WebPush;
 use documents::Documents;
@@ -121,11 +121,6 @@ impl Rest {
     /// Takes the limits from the configuration.
     #[must_use]
     pub fn new(config: &Config, backend: Arc<dyn Backend>, tokens: Arc<Tokens>) -> Self {
-        Self::of(&config.clone().into(), backend, tokens)
-    }
-
-    /// Takes the limits from the settings.
-    pub(crate) fn of(config: &Settings, backend: Arc<dyn Backend>, tokens: Arc<Tokens>) -> Self {
         let limits = &config.limits;
         let auth = &config.auth;
         let former_hosts = config.http.former_urls.iter().map(|url| host_of_url(url));

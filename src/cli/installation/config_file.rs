@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 
-use rookery::config::{Config, Settings, is_of_setup};
+use rookery::config::{Config, is_of_setup};
 use toml_edit::{DocumentMut, Item};
 
 use crate::cli::{Failure, Outcome, cannot};
@@ -37,17 +37,12 @@ pub(crate) fn or_default(given: Option<&Path>) -> Result<PathBuf, Failure> {
     })
 }
 
-/// Like `load_settings`, for a command that needs only the fields of `Config`.
-pub(crate) fn load(path: &Path) -> Result<Config, Failure> {
-    load_settings(path).map(Config::from)
-}
-
 /// Reads a configuration as a node does. Errors name file, line and key.
-pub(crate) fn load_settings(path: &Path) -> Result<Settings, Failure> {
+pub(crate) fn load(path: &Path) -> Result<Config, Failure> {
     let is_private =
         std::fs::File::open(path).is_err_and(|it| it.kind() == ErrorKind::PermissionDenied);
     let remedy = if is_private { "\n  to do: run the command with sudo" } else { "" };
-    Settings::load(path).map_err(|error| Failure::configuration(format!("{error}{remedy}")))
+    Config::load(path).map_err(|error| Failure::configuration(format!("{error}{remedy}")))
 }
 
 /// Reads a valid configuration for an edit that keeps its comments.

@@ -3,23 +3,24 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use super::super::problem::{Findings, Page};
-use super::super::push::AFTER_KEY;
+use super::super::problem::Findings;
 use super::super::{Config, Push};
 use super::{is_host, is_url};
 
+const AFTER_KEY: &str = "push.push_after";
+
 /// Validates addresses, secret and times of the push services.
-pub(super) fn check(findings: &mut Findings, config: &Config, page: &Page<'_>) {
+pub(super) fn check(findings: &mut Findings, config: &Config) {
     let push = &config.push;
     service(findings, push);
     browsers(findings, push);
-    if config.notifies_browsers() && page.value(AFTER_KEY).is_some() {
+    if config.notifies_browsers() && push.push_after.is_some() {
         let what = "also delays the notifications of browsers; remove it to notify them at once";
         findings.unwise(AFTER_KEY, what);
     }
     let (least, hour) = (Duration::from_millis(100), Duration::from_secs(3_600));
     for (key, span, most) in
-        [(AFTER_KEY, push.after, hour), ("push.timeout", push.timeout, Duration::from_secs(60))]
+        [(AFTER_KEY, push.after(), hour), ("push.timeout", push.timeout, Duration::from_secs(60))]
     {
         if !(least..=most).contains(&span) {
             findings.wrong(key, format!("must be {least:?} to {most:?}, not {span:?}"));

@@ -1,35 +1,20 @@
-//! Settings: everything that `cluster.toml` sets, in a type that can gain keys.
+//! Loader: reads the text of `cluster.toml`, completes its values and validates them.
 
-use std::ops::Deref;
 use std::path::Path;
 
-use toml::de::DeTable;
-
-use super::added::{self, Added};
 use super::paths::Bases;
 use super::problem::Page;
-use super::push::AFTER_KEY;
-use super::{Config, ConfigError, Node, Push, Secret, check, published_secrets};
+use super::{Config, ConfigError, Node, Secret, check, published_secrets};
 
-/// All settings of `cluster.toml`. Dereferences to [`Config`], whose fields are fixed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Settings {
-    released: Config,
-    added: Added,
-    /// Whether the file sets `push.push_after`, even to its default.
-    has_push_after: bool,
-}
-
-impl Settings {
+impl Config {
     /// Reads and validates a file, and makes its paths absolute. The error lists every wrong line.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let file = path.display().to_string();
         let read = std::fs::read_to_string(path).and_then(|text| Ok((text, Bases::of(path)?)));
         match read {
             Ok((text, bases)) => {
-                let mut settings = Self::read(&file, &text, Some(&bases))?;
-                settings.released.file = Some(bases.working.join(path));
-                Ok(settings)
+                let config = Self::read(&file, &text, Some(&bases))?;
+                Ok(Self { file: Some(bases.working.join(path)), ..config })
             }
             Err(source) => Err(ConfigError::Unreadable { file, source }),
         }
@@ -45,20 +30,9 @@ impl Settings {
     #[must_use]
     pub fn needs_restart_for(&self, new: &Self) -> bool {
         let mut new = new.clone();
-        new.released.process.log.clone_from(&self.process.log);
-        new.released.warnings.clone_from(&self.warnings);
+        new.process.log.clone_from(&self.process.log);
+        new.warnings.clone_from(&self.warnings);
         new != *self
-    }
-
-    /// Returns `admin.name`, the name of the operator for users.
-    pub(crate) fn operator_name(&self) -> Option<&str> {
-        self.added.operator_name.as_ref().map(AsRef::as_ref)
-    }
-
-    /// Returns whether browsers can be notified before `push_after`. A time that the operator has
-    /// set holds for them, too.
-    pub(crate) fn pushes_promptly(&self) -> bool {
-        self.notifies_browsers() && !self.has_push_after
     }
 
     fn read(file: &str, text: &str, bases: Option<&Bases>) -> Result<Self, ConfigError> {
@@ -92,37 +66,10 @@ impl Settings {
                     config.cluster.cookie = config.auth.token_secret.derive("cluster.cookie");
                 }
                 config.warnings = page.warnings(findings.unwise);
-                let has_push_after = page.value(AFTER_KEY).is_some();
-                Ok(Self { released: config, added: reading.added, has_push_after })
+                Ok(config)
             }
             _ => Err(page.refused(&reading.misfits, findings.wrong)),
         }
-    }
-}
-
-impl Deref for Settings {
-    type Target = Config;
-
-    fn deref(&self) -> &Config {
-        &self.released
-    }
-}
-
-impl From<Settings> for Config {
-    fn from(settings: Settings) -> Self {
-        settings.released
-    }
-}
-
-/// Serves the released functions that take a [`Config`]. It lacks two facts, so this reads the added
-/// keys from its file again, and infers from its warnings that `push_after` is set to its default.
-impl From<Config> for Settings {
-    fn from(config: Config) -> Self {
-        let text = config.file.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
-        let added = text.and_then(|text| added::take(&mut DeTable::parse(&text).ok()?).ok());
-        let has_push_after = config.push.after != Push::default().after
-            || config.warnings.iter().any(|warning| warning.key == AFTER_KEY);
-        Self { released: config, added: added.unwrap_or_default(), has_push_after }
     }
 }
 
@@ -134,9 +81,9 @@ mod tests {
     const NAME: &str = "[admin]\nname = ' Ann Lee '\n";
     const PUSH_AFTER: &str = "[push]\npush_after = '20s'\n";
 
-    fn with(more: &str) -> Settings {
+    fn with(more: &str) -> Config {
         let text = format!("{}\n{more}", EXAMPLE.replace("\n[admin]\n", "\n"));
-        Settings::parse("my.toml", &text).unwrap_or_else(|error| panic!("{error}"))
+        Config::parse("my.toml", &text).unwrap_or_else(|error| panic!("{error}"))
     }
 
     #[test]
@@ -147,7 +94,7 @@ mod tests {
         }
         // The first line moves the warnings.
         let text = format!("\n{}", EXAMPLE.replace("log = \"info\"", "log = \"debug\""));
-        let louder = Settings::parse("my.toml", &text).unwrap();
+        let louder = Config::parse("my.toml", &text).unwrap();
         assert_eq!(louder.process.log, "debug");
         assert!(!with("").needs_restart_for(&louder));
     }
@@ -160,7 +107,7 @@ mod tests {
             ("[[admin]]\ntoken = 'a-token-for-tests-only'", "admin"),
         ] {
             let text = format!("{}\n{section}", EXAMPLE.replace("\n[admin]\n", "\n"));
-            let refusal = Settings::parse("my.toml", &text).unwrap_err().to_string();
+            let refusal = Config::parse("my.toml", &text).unwrap_err().to_string();
             assert!(refusal.contains(error), "{refusal}");
         }
     }
@@ -172,14 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_released_caller_with_a_config_gets_all_settings() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("cluster.toml");
-        let text = format!("{}\n{NAME}{PUSH_AFTER}", EXAMPLE.replace("\n[admin]\n", "\n"));
-        std::fs::write(&file, &text).unwrap();
-        let settings = Settings::from(Config::load(&file).unwrap());
-        assert_eq!(settings.operator_name(), Some("Ann Lee"));
-        assert_eq!(settings, Settings::load(&file).unwrap());
-        toml::from_str::<Config>(&text).expect("`Config` accepts each released key by itself");
+    fn the_name_of_the_operator_is_trimmed() {
+        assert_eq!(with(NAME).operator_name(), Some("Ann Lee"));
     }
 }
