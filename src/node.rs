@@ -168,9 +168,9 @@ async fn start(
     options: impl FnOnce() -> chat::Options,
 ) -> Result<chat::Node, NodeError> {
     unset_clock::wait(config).await;
-    let (options, extra) = (options(), options::extra(config));
+    let options = options();
     let (runtime, data) = (Handle::current(), options.data.clone());
-    let start = move || runtime.block_on(chat::Node::start_with(options, extra));
+    let start = move || runtime.block_on(chat::Node::start(options));
     let started = tokio::task::spawn_blocking(start);
     started.await.map_err(other)?.map_err(|error| NodeError::at_start(error, &data))
 }

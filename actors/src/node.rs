@@ -39,7 +39,6 @@ use data_dir::DataDir;
 use map_sync::MapSync;
 use peer_progress::Progress;
 
-pub use crate::router::ExtraOptions;
 pub use fitness_watch::STALLED_AFTER;
 pub use workers::Workers;
 
@@ -197,17 +196,12 @@ impl Actor for Root {
 }
 
 impl Node {
-    /// Like [`Node::start_with`], with the default of each extra option.
-    pub async fn start(options: Options) -> Result<Self, StartError> {
-        Self::start_with(options, ExtraOptions::default()).await
-    }
-
     /// Opens the data directory, then starts the shard workers and the links.
-    pub async fn start_with(options: Options, extra: ExtraOptions) -> Result<Self, StartError> {
+    pub async fn start(options: Options) -> Result<Self, StartError> {
         let (DataDir { me, map, store, recovery }, origin) = restored_data::open(&options).await?;
         let (boot, map) = (BootId(rand::rng().random()), Arc::new(map));
         let clock = Arc::clone(&options.settings.clock);
-        let router = Router::with_options(me, boot, options.shards, [].into_iter(), clock, extra);
+        let router = Router::new(me, boot, options.shards, [].into_iter(), clock);
         let (progress, records) = Progress::start(&router, &options.data)?;
         router.introduce(introduction::of(&options, &map, &store, &recovery, records));
         router.set_contact(options.cluster.clone(), options.contact().clone());

@@ -86,14 +86,6 @@ pub(super) fn of(
     }
 }
 
-/// Returns the options for which `chat::Options` has no field.
-pub(super) fn extra(config: &Config) -> chat::ExtraOptions {
-    let mut extra = chat::ExtraOptions::default();
-    extra.pushes_promptly = config.pushes_promptly();
-    extra.mention_reader = Some(crate::push::mentions);
-    extra
-}
-
 fn quota(Config { mailbox, .. }: &Config) -> Quota {
     Quota {
         entries_max: mailbox.entries_max.into(),

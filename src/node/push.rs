@@ -55,7 +55,13 @@ impl Senders {
             (service, browsers) => service.or(browsers),
         };
         let refused = || crate::traffic_metrics::limit_reached("urgent_notifications");
-        let push = tell.map(|tell| worker::Push { after: config.push.after(), tell, refused });
+        let push = tell.map(|tell| worker::Push {
+            after: config.push.after(),
+            is_prompt: config.pushes_promptly(),
+            mention_reader: Some(push::mentions),
+            tell,
+            refused,
+        });
         Ok(Self { push, web, ended, _stop: stop })
     }
 

@@ -13,7 +13,6 @@ pub mod cluster_clock;
 mod damage_reports;
 mod disk_reports;
 mod erase_message;
-mod extra_options;
 mod fitness_reports;
 pub mod group_message_cache;
 mod heartbeats;
@@ -30,7 +29,6 @@ mod session_events;
 mod signals;
 mod user_list;
 
-pub use extra_options::{ExtraOptions, MentionReader};
 pub use heartbeats::Peer;
 pub use new_members::{Addition, NotAdded};
 pub use node_admission::Introduction;
@@ -80,9 +78,6 @@ pub trait Worker: Send + Sync {
 
     /// Reports that a link to another node was established (`true`) or lost.
     fn link(&self, node: NodeId, up: bool);
-
-    /// Reports that [`Router::set_prompt_push`] has changed the options.
-    fn options_changed(&self) {}
 }
 
 /// Router of a node. Clones share the same state.
@@ -93,8 +88,6 @@ struct RouterState {
     me: NodeId,
     boot: BootId,
     shards: u16,
-    /// Constant, except for released callers of `set_prompt_push`.
-    options: RwLock<ExtraOptions>,
     /// Last known leader of each shard: term (upper 48 bits) and node (lower 16 bits), 0 if
     /// unknown.
     leaders: Vec<AtomicU64>,
@@ -162,19 +155,6 @@ impl Router {
         peers: impl Iterator<Item = NodeId>,
         clock: Arc<dyn Clock>,
     ) -> Self {
-        Self::with_options(me, boot, shards, peers, clock, ExtraOptions::default())
-    }
-
-    /// Like [`Router::new`], with extra options.
-    #[must_use]
-    pub fn with_options(
-        me: NodeId,
-        boot: BootId,
-        shards: u16,
-        peers: impl Iterator<Item = NodeId>,
-        clock: Arc<dyn Clock>,
-        options: ExtraOptions,
-    ) -> Self {
         let peers: Vec<NodeId> = peers.collect();
         let nodes = peers.iter().copied().chain([me]);
         let contacts = vec![Contact::default(); peers.len() + 1];
@@ -183,7 +163,6 @@ impl Router {
             me,
             boot,
             shards,
-            options: RwLock::new(options),
             leaders: (0..shards).map(|_| AtomicU64::new(0)).collect(),
             serving: (0..shards).map(|_| AtomicBool::new(false)).collect(),
             workers: OnceLock::new(),
@@ -233,16 +212,6 @@ impl Router {
     /// Connects the incarnation service. Events before this call are lost.
     pub fn set_incarnations(&self, incarnations: ActorRef<incarnation::Msg>) {
         let _set_once = self.0.incarnations.set(incarnations);
-    }
-
-    /// Overrides [`ExtraOptions::pushes_promptly`] after the start.
-    pub fn set_prompt_push(&self, is_prompt: bool) {
-        write(&self.0.options).pushes_promptly = is_prompt;
-        self.workers().iter().for_each(|worker| worker.options_changed());
-    }
-
-    pub(crate) fn options(&self) -> ExtraOptions {
-        read(&self.0.options).clone()
     }
 
     fn tell_incarnations(&self, message: incarnation::Msg) {

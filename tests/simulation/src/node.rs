@@ -23,7 +23,7 @@ use actors::mailbox::{self, send_queue};
 use actors::message::access::Grant;
 use actors::message::{Accepted, Entry, EntryKind, Send};
 use actors::packet::Packet;
-use actors::router::{ExtraOptions, Introduction, Router};
+use actors::router::{Introduction, Router};
 use actors::session::{Identity, Limits};
 use actors::shard::leader::{Notice, Quota};
 use actors::shard::replica::{Pace, Replica};
@@ -130,7 +130,7 @@ fn settings(
     env: &Environment,
     clock: Arc<dyn clock::Clock>,
     levels: KnownLevels,
-    push: Push,
+    tell: Arc<dyn Fn(Notice) + std::marker::Send + Sync>,
 ) -> Settings {
     let choice = |salt: u64| usize::try_from(mix(env.seed ^ salt) % 3).unwrap();
     let tail_entries = [0, 5, 50][choice(0x7A11)];
@@ -146,7 +146,13 @@ fn settings(
         memory_budget: [0, 20_000, usize::MAX][choice(0xB4D)],
         clock,
         levels,
-        push: Some(push),
+        push: Some(Push {
+            after: PUSH_AFTER,
+            is_prompt: true,
+            mention_reader: None,
+            tell,
+            refused: || {},
+        }),
     }
 }
 
@@ -157,10 +163,7 @@ impl Node {
         run_program(program);
         let (micros, ms) = (AtomicU64::new(env.now), AtomicU64::new(env.wall(wall).0));
         let clock = Arc::new(NodeClock { start: env.start, micros, wall: ms });
-        let (mut extra, peers) = (ExtraOptions::default(), std::iter::empty());
-        extra.pushes_promptly = true;
-        let router =
-            Router::with_options(me, BootId(boot), env.shards, peers, clock.clone(), extra);
+        let router = Router::new(me, BootId(boot), env.shards, std::iter::empty(), clock.clone());
         let actors = Actors::new(seed, env.plant);
         let links = Links::new(mix(seed), env.plant);
         let address = actors.clone();
@@ -169,10 +172,11 @@ impl Node {
         let notices = Arc::new(Mutex::new(Vec::new()));
         let told = Arc::clone(&notices);
         let tell = move |notice| told.lock().unwrap_or_else(PoisonError::into_inner).push(notice);
-        let push = Push { after: PUSH_AFTER, tell: Arc::new(tell), refused: || {} };
         let levels = KnownLevels::new(program, []).steady_after(STEADY);
-        let (drive, settings) =
-            (env.disks[index].clone(), settings(env, clock.clone(), levels.clone(), push));
+        let (drive, settings) = (
+            env.disks[index].clone(),
+            settings(env, clock.clone(), levels.clone(), Arc::new(tell)),
+        );
         let worker = WorkerCore::new(
             host(env, &actors),
             Arc::new(drive.clone()),

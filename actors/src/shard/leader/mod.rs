@@ -84,7 +84,7 @@ pub(in crate::shard) use presence::last_attended;
 pub use presence::{presence_of, was_there_lately};
 pub(crate) use push::ConnectedDevice;
 pub(in crate::shard) use push::Ring;
-pub use push::{Notice, Services};
+pub use push::{MentionReader, Notice, Services};
 pub use quota::Quota;
 
 /// Minimum time since a device was last recorded as seen before an attachment records it again.

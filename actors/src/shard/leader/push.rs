@@ -33,10 +33,10 @@ use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{DeviceInfo, Entry, EntryKind};
 use crate::packet::Fetch;
-use crate::router::MentionReader;
 use crate::router::group_message_cache::{GroupMessageCache, MessageRange};
 use crate::shard::state::{PUSH_LOOK_BACK as LOOK_BACK, State};
 
+pub use mentions::MentionReader;
 pub use notices::{Notice, Services};
 pub(crate) use prompt::ConnectedDevice;
 pub(in crate::shard) use rings::Ring;

@@ -272,19 +272,13 @@ impl WorkerCore {
             let leader = ShardLeader::new(self.router.shards(), quota, policy);
             hosted.leader =
                 leader.with_push(push_after).sharing(self.router.group_messages().clone());
-            hosted.leader.set_prompt_push(self.router.options().pushes_promptly);
-            hosted.leader.set_mention_reader(self.router.options().mention_reader);
+            if let Some(push) = &self.settings.push {
+                hosted.leader.set_prompt_push(push.is_prompt);
+                hosted.leader.set_mention_reader(push.mention_reader);
+            }
             self.announce = true;
         }
         self.router.serves(shard, new.term, new.serves);
         self.raise_level(shard);
-    }
-
-    /// Applies the options to the present leaders.
-    pub(super) fn options_changed(&mut self) {
-        let is_prompt = self.router.options().pushes_promptly;
-        for hosted in self.shards.values_mut().filter(|hosted| hosted.role.serves) {
-            hosted.leader.set_prompt_push(is_prompt);
-        }
     }
 }

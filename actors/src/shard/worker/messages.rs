@@ -21,7 +21,7 @@ use crate::mailbox::send_queue;
 use crate::packet::backup::PinnedCheckpoint;
 use crate::packet::{LeaderRequest, Packet, Requester};
 use crate::router;
-use crate::shard::leader::{Notice, Quota, RunPurpose};
+use crate::shard::leader::{MentionReader, Notice, Quota, RunPurpose};
 use crate::shard::replica::{Pace, Role};
 use crate::store::{Chunk, StoreError};
 use crate::user;
@@ -58,6 +58,10 @@ pub struct Settings {
 pub struct Push {
     /// Time in which a device must acknowledge a message before a notification is sent.
     pub after: Duration,
+    /// Whether leaders notify browsers before `after` if no device of their user is attended.
+    pub is_prompt: bool,
+    /// Reader of mentions. Without one, only replies pass a mute.
+    pub mention_reader: Option<MentionReader>,
     /// Sends a notification. Runs on the worker's thread and must not block.
     pub tell: Arc<dyn Fn(Notice) + Send + Sync>,
     /// Counts an urgent notification that is above its limit.
@@ -136,8 +140,6 @@ pub enum Msg {
     Compare(ShardId, RpcReplyPort<()>),
     /// Data read from disk for the fetch of a damaged mailbox, by this node or another one.
     MailboxRead(StateVersion, Box<MailboxRead>),
-    /// The options of the router have changed.
-    OptionsChanged,
     /// Handles the next batch of the sessions' requests.
     RequestsDue,
 }
@@ -186,9 +188,5 @@ impl<F: Fn(Msg) + Send + Sync> router::Worker for F {
 
     fn link(&self, node: NodeId, up: bool) {
         self(if up { Msg::LinkFound } else { Msg::LinkLost(node) });
-    }
-
-    fn options_changed(&self) {
-        self(Msg::OptionsChanged);
     }
 }

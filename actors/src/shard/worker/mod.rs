@@ -248,7 +248,6 @@ impl WorkerCore {
             Msg::LeaderChanged(shard) => self.leader_changed(shard),
             Msg::ChildGone(kind, id) => self.child_gone(kind, id),
             Msg::Drain(is_draining) => self.drain(is_draining),
-            Msg::OptionsChanged => self.options_changed(),
             Msg::Inspect(reply) => self.inspect(reply),
             Msg::Checkpoint => self.checkpoint_all(),
             Msg::Host(shards) => self.host(shards),

@@ -14,11 +14,13 @@ use super::{NOTICES_MAX, Notice, Services, Span};
 use crate::ids::{Conversation, DeviceId, GroupId, Number, Seq, Timestamp, UserId};
 use crate::mailbox::rules::Mailbox;
 use crate::message::{Content, EntryKind};
-use crate::router::MentionReader;
 use crate::router::group_message_cache::GroupMessageCache;
 
 /// Messages that pass the mutes of one user, and as many that pass the backoff.
 const PASSING: Rate = Rate { total: 20, per_sender: 5, period: Duration::from_secs(600) };
+
+/// Returns whether the data of a sender's client mentions a user in a way that may pass a mute.
+pub type MentionReader = fn(client: &str, user: &UserId) -> bool;
 
 /// Message that mentions a user, or replies to one of the user's messages.
 struct Mention {

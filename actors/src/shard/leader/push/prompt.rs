@@ -130,9 +130,7 @@ impl PushScheduler {
 impl ShardLeader {
     /// Lets browsers have their notifications before `push_after`, if nobody is present.
     pub(crate) fn set_prompt_push(&mut self, is_prompt: bool) {
-        if is_prompt != self.push.prompt.is_some() {
-            self.push.prompt = is_prompt.then(PromptChecks::default);
-        }
+        self.push.prompt = is_prompt.then(PromptChecks::default);
     }
 
     /// Sends the prompt notifications that are due. `connected` returns the sessions of a user.
