@@ -77,8 +77,7 @@ pub(crate) async fn measure(clients: &Rc<Clients>, users: usize) -> anyhow::Resu
     let first = clients.arguments.parallel.unwrap_or(CONNECTING_MAX);
     let crowd = come(clients, "first", options.clone(), first, 0).await?;
     tokio::time::sleep(STAYING).await;
-    let positions: Vec<Option<Resume>> =
-        crowd.iter().map(|connection| connection.rules().position()).collect();
+    let positions: Vec<Option<Resume>> = crowd.iter().map(Connection::position).collect();
     crate::mark("dropping");
     drop(crowd);
     write_to_all(clients, users).await?;

@@ -9,7 +9,6 @@
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
@@ -18,12 +17,11 @@ use serde_json::{Value, json};
 use tokio::time::Sleep;
 use tokio_tungstenite::tungstenite::{self, Message as Packet};
 
-use super::bookmark::{Bookmark, EventMarks};
 use super::dial::{Credential, Dial, DialError, Socket, packet};
 use super::dial_race::{self, AfterFailure, Race, Winner};
+use super::event_marks::EventMarks;
 use super::events::Event;
 use super::expired_ranges::{ExpiredRanges, Range};
-use super::frames::AuthBody;
 use super::nodes::Nodes;
 use super::options::{Options, Seen};
 use super::protocol::{Accepted, Entry, Fault, Frame, Letter, Request, Resume};
@@ -43,9 +41,6 @@ pub enum Happened {
     /// returned.
     Replied { ticket: u64, result: Result<Value, Fault> },
 }
-
-/// Function that stores a bookmark.
-type BookmarkKeeper = Arc<dyn Fn(&Bookmark) + Send + Sync>;
 
 enum Transport {
     None,
@@ -70,7 +65,6 @@ pub struct Connection {
     pub(super) token: Option<String>,
     pub(super) expired: ExpiredRanges,
     marks: EventMarks,
-    bookmark_keeper: Option<BookmarkKeeper>,
     unsent: VecDeque<Packet>,
     unflushed: bool,
     results: VecDeque<Happened>,
@@ -92,6 +86,10 @@ impl Connection {
             outbox_max: options.outbox_max,
             acks: options.acks,
         };
+        let mut marks = EventMarks::default();
+        if let Some(Resume { n, mark: Some(mark), .. }) = options.resume {
+            marks.add(n, mark);
+        }
         let mut connection = Self {
             rules: Rules::new(settings, options.resume.clone()).with_heartbeat(options.heartbeat),
             nodes: Nodes::new(options.urls.clone()),
@@ -102,8 +100,7 @@ impl Connection {
             standby: None,
             token: None,
             expired: ExpiredRanges::default(),
-            marks: EventMarks::default(),
-            bookmark_keeper: None,
+            marks,
             unsent: VecDeque::new(),
             unflushed: false,
             results: VecDeque::new(),
@@ -116,21 +113,10 @@ impl Connection {
         connection
     }
 
-    /// Creates a client that continues at a bookmark, like [`Client::resume`](crate::Client::resume).
+    /// Returns the position at which a later client can resume. `None` before the first login.
     #[must_use]
-    pub fn resume(
-        mut options: Options,
-        start: Option<Bookmark>,
-        keeper: impl Fn(&Bookmark) + Send + Sync + 'static,
-    ) -> Self {
-        let mut marks = EventMarks::default();
-        if let Some(Bookmark { n, epoch, mark }) = start {
-            options.resume = Some(Resume { n, epoch });
-            if let Some(mark) = mark {
-                marks.add(n, mark);
-            }
-        }
-        Self { marks, bookmark_keeper: Some(Arc::new(keeper)), ..Self::new(options) }
+    pub fn position(&self) -> Option<Resume> {
+        self.rules.position().map(|position| self.marks.marked(position))
     }
 
     /// Returns the state machine, to read its state.
@@ -268,20 +254,22 @@ impl Connection {
             Effect::HangUp => self.hang_up(),
             Effect::Prefer(url) => self.nodes.prefer(&url),
             Effect::Learn(urls) => self.nodes.greeted(&urls),
-            Effect::Write(request) => {
+            Effect::Write(mut request) => {
                 if self.rules.is_waiting() || matches!(request, Request::Ping { .. }) {
                     self.watchdog.asked(self.start.elapsed());
                 }
-                let bytes = self.encode(&request);
+                if let Request::Auth { resume, .. } = &mut request {
+                    *resume = resume.take().map(|stored| self.marks.for_login(stored));
+                }
+                let bytes = self.rules.encode(&request, self.options.format);
                 self.observe(Seen::Out(&bytes));
                 self.unsent.push_back(packet(bytes, self.options.format));
             }
             Effect::Store(position) => {
+                self.marks.forget_before(position.n);
                 if let Some(keeper) = &self.options.keeper {
-                    keeper(&position);
+                    keeper(&self.marks.marked(position));
                 }
-                let bookmark = self.marks.bookmark(&position);
-                self.bookmark_keeper.iter().for_each(|keeper| keeper(&bookmark));
             }
             Effect::Tell(event) => self.tell_application(event),
             Effect::Answer { number, result } => {
@@ -297,15 +285,6 @@ impl Connection {
                 self.results.push_back(Happened::Replied { ticket, result });
             }
         }
-    }
-
-    fn encode(&mut self, request: &Request) -> Vec<u8> {
-        let Request::Auth { id, token, device, resume, heartbeat_ms } = request else {
-            return self.rules.encode(request, self.options.format);
-        };
-        let resume = resume.as_ref().map(|position| self.marks.for_login(position));
-        let body = AuthBody { token, device, resume, heartbeat_ms: *heartbeat_ms };
-        frames::encode_auth(*id, &body, self.options.format)
     }
 
     /// Adds an event for the application. If too many wait, events without a number are dropped.

@@ -17,9 +17,8 @@ use serde_json::Value;
 
 use self::fields::{Fields, Name};
 pub(super) use self::outline::outline;
-use super::bookmark::{Bookmark, EventMarks};
 use super::expired_ranges::Range;
-use super::protocol::{Change, Entry, Fault, Frame, Letter, News, Reply, Request, Signal};
+use super::protocol::{Change, Entry, Fault, Frame, Letter, News, Reply, Request, Resume, Signal};
 
 /// Encoding of frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -61,12 +60,9 @@ pub enum Unreadable {
 pub fn encode(request: &Request, format: Format) -> Vec<u8> {
     match request {
         Request::Auth { id, token, device, resume, heartbeat_ms } => {
-            let resume = resume.as_ref().map(|it| EventMarks::default().bookmark(it));
-            encode_auth(
-                *id,
-                &AuthBody { token, device, resume, heartbeat_ms: *heartbeat_ms },
-                format,
-            )
+            let body =
+                AuthBody { token, device, resume: resume.as_ref(), heartbeat_ms: *heartbeat_ms };
+            pack(format, Some(*id), "auth", &body)
         }
         Request::Send { id, letter } => pack(format, Some(*id), "send", letter.as_ref()),
         Request::Ack { n } => pack(format, None, "ack", &Position { n: *n }),
@@ -80,11 +76,6 @@ pub fn encode(request: &Request, format: Format) -> Vec<u8> {
         }
         Request::Other { id, op, d } => pack(format, *id, op, d),
     }
-}
-
-/// Encodes an `auth` whose position can have a mark.
-pub(super) fn encode_auth(id: u64, body: &AuthBody<'_>, format: Format) -> Vec<u8> {
-    pack(format, Some(id), "auth", body)
 }
 
 /// Encodes a `send` that names the `cid` of its unanswered predecessor.
@@ -184,13 +175,13 @@ struct SendBody<'a> {
 }
 
 #[derive(Serialize)]
-pub(super) struct AuthBody<'a> {
-    pub(super) token: &'a str,
-    pub(super) device: &'a str,
+struct AuthBody<'a> {
+    token: &'a str,
+    device: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) resume: Option<Bookmark>,
+    resume: Option<&'a Resume>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) heartbeat_ms: Option<u64>,
+    heartbeat_ms: Option<u64>,
 }
 
 #[derive(Serialize)]

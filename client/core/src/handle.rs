@@ -12,7 +12,6 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 
-use super::bookmark::Bookmark;
 use super::connection::{Connection, Happened};
 use super::events::Event;
 use super::expired_ranges::ExpiredRanges;
@@ -93,29 +92,30 @@ impl Client {
     /// application has read.
     #[must_use]
     pub fn connect(options: Options) -> (Self, mpsc::Receiver<Event>) {
-        Self::start(Connection::new(options))
-    }
-
-    /// Starts a client at the last bookmark that `keeper` has got in an earlier run, if there is one.
-    ///
-    /// The client calls `keeper` before it acknowledges a position. Unlike [`Options::resume`], a
-    /// bookmark skips no message after the server has gone back to a snapshot.
-    #[must_use]
-    pub fn resume(
-        options: Options,
-        start: Option<Bookmark>,
-        keeper: impl Fn(&Bookmark) + Send + Sync + 'static,
-    ) -> (Self, mpsc::Receiver<Event>) {
-        Self::start(Connection::resume(options, start, keeper))
-    }
-
-    fn start(connection: Connection) -> (Self, mpsc::Receiver<Event>) {
+        let connection = Connection::new(options);
         let (commands, queue) = mpsc::channel(COMMANDS_MAX);
         let (events, for_application) = mpsc::channel(EVENTS_MAX);
         let (silent, expired) = (connection.nodes.silent.clone(), connection.expired.clone());
         tokio::spawn(run(connection, queue, events));
         let (cids, gate) = Default::default();
         (Self { commands, cids, silent, expired, gate }, for_application)
+    }
+
+    /// Like [`Client::connect`], with `start` as [`Options::resume`] and a further [`Options::keeper`].
+    #[must_use]
+    pub fn resume(
+        options: Options,
+        start: Option<Resume>,
+        keeper: impl Fn(&Resume) + Send + Sync + 'static,
+    ) -> (Self, mpsc::Receiver<Event>) {
+        let (resume, first) = (start.or(options.resume), options.keeper);
+        let both = move |position: &Resume| {
+            if let Some(first) = &first {
+                first(position);
+            }
+            keeper(position);
+        };
+        Self::connect(Options { resume, keeper: Some(Arc::new(both)), ..options })
     }
 
     /// Sends a text message to `u:<user>` or `g:<group>`.
@@ -485,7 +485,7 @@ impl Callers {
             Command::Notify { op, d } => connection.tell(&op, d),
             Command::Read { conv, seq } => connection.read(&conv, seq),
             Command::Ack { n } => connection.ack(n),
-            Command::Position { reply } => drop(reply.send(connection.rules().position())),
+            Command::Position { reply } => drop(reply.send(connection.position())),
             Command::Access { reply } => {
                 drop(reply.send((connection.nodes.all(), connection.token.clone())));
             }

@@ -30,12 +30,12 @@
 //!
 //! Hidden public items serve `rookery-client-encryption`, and can change with any version.
 
-mod bookmark;
 mod clock;
 mod connection;
 mod deletion;
 mod dial;
 mod dial_race;
+mod event_marks;
 mod events;
 mod expired_ranges;
 pub mod frames;
@@ -60,7 +60,6 @@ mod verdict;
 mod watchdog;
 mod watermarks;
 
-pub use bookmark::Bookmark;
 pub use connection::{Connection, Happened};
 pub use deletion::Deletion;
 pub use dial::Credential;
@@ -84,3 +83,5 @@ pub use watermarks::Marks;
 /// Another name for [`protocol`].
 #[doc(hidden)]
 pub use protocol as said;
+/// Another name for [`Resume`].
+pub use protocol::Resume as Bookmark;

@@ -56,7 +56,7 @@ impl ReorderBuffer {
     /// Creates a buffer that continues at a stored position.
     #[must_use]
     pub(super) fn new(resume: Option<Resume>) -> Self {
-        let Some(Resume { n, epoch }) = resume else {
+        let Some(Resume { n, epoch, .. }) = resume else {
             return Self::default();
         };
         Self { epoch: Some(epoch), last: n, stored: n, ..Self::default() }
@@ -66,7 +66,7 @@ impl ReorderBuffer {
     #[must_use]
     pub(super) fn position(&self) -> Option<Resume> {
         let epoch = self.epoch.clone()?;
-        Some(Resume { n: self.stored, epoch })
+        Some(Resume { n: self.stored, epoch, mark: None })
     }
 
     /// Returns the number of the newest event in order.
@@ -327,7 +327,8 @@ mod tests {
 
     #[test]
     fn a_new_epoch_or_a_trimmed_log_resets_the_position() {
-        let mut buffer = ReorderBuffer::new(Some(Resume { n: 40, epoch: "old".into() }));
+        let mut buffer =
+            ReorderBuffer::new(Some(Resume { n: 40, epoch: "old".into(), mark: None }));
         assert!(!buffer.attach(&welcome("old", 40), ms(0)));
         assert!(!buffer.attach(&welcome("old", 30), ms(0)));
         assert_eq!(buffer.last(), 40);
@@ -335,7 +336,7 @@ mod tests {
         assert_eq!(buffer.last(), 7);
         let trimmed = Welcome { reason: Some("trimmed".into()), ..welcome("new", 90) };
         assert!(buffer.attach(&trimmed, ms(0)));
-        assert_eq!(buffer.position(), Some(Resume { n: 90, epoch: "new".into() }));
+        assert_eq!(buffer.position(), Some(Resume { n: 90, epoch: "new".into(), mark: None }));
         buffer.check();
     }
 

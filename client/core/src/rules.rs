@@ -442,7 +442,7 @@ impl Rules {
         std::mem::take(&mut self.entries.duplicates)
     }
 
-    /// Returns the position at which a later client can resume.
+    /// Returns the stored position without its mark, which [`Connection::position`](crate::Connection::position) adds.
     #[must_use]
     pub fn position(&self) -> Option<Resume> {
         self.entries.position()

@@ -59,6 +59,9 @@ pub struct Resume {
     pub n: u64,
     /// Id of the log.
     pub epoch: String,
+    /// Mark of that event. Without it, a client can skip messages after a rollback of the server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mark: Option<u32>,
 }
 
 /// Frame from the client to a node.

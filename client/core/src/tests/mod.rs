@@ -247,7 +247,7 @@ async fn an_unanswered_message_is_repeated_with_its_cid_on_the_next_socket() {
 }
 
 #[tokio::test]
-async fn a_new_client_resumes_at_the_stored_position() {
+async fn a_new_client_resumes_at_the_stored_position_and_names_its_mark() {
     let model = Model::new();
     let urls = [model.node("a").await];
     let (alice, _hers) = Client::connect(options(&urls, "alice"));
@@ -261,9 +261,13 @@ async fn a_new_client_resumes_at_the_stored_position() {
     bob.close();
     while his.recv().await.is_some() {}
     let resume = kept.lock().unwrap().clone();
-    assert_eq!(resume, Some(Resume { n: 3, epoch: "epoch-0".into() }));
-    let (_bob, mut his) = Client::connect(Options { resume, ..options(&urls, "bob") });
+    assert_eq!(resume, Some(Resume { n: 3, epoch: "epoch-0".into(), mark: Some(103) }));
+    let (bob, mut his) =
+        Client::connect(Options { resume: resume.clone(), ..options(&urls, "bob") });
     until(&mut his, connected).await;
+    let login = model.world().auths.last().unwrap().clone();
+    assert_eq!(login["resume"], json!({"n": 3, "epoch": "epoch-0", "mark": 103}));
+    assert_eq!(bob.position().await, resume);
     alice.send("u:bob", "after").await.unwrap();
     assert_eq!(bodies(&mut his, 1).await, ["after"]);
 }

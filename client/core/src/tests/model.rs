@@ -273,7 +273,7 @@ impl Model {
                 let Some(mut entry) = world.log(&node.user).get(n as usize - 1).cloned() else {
                     return;
                 };
-                entry["n"] = json!(n);
+                (entry["n"], entry["mark"]) = (json!(n), json!(100 + n));
                 let lost = world.lose_events.remove(&(node.user.clone(), n));
                 ((!lost).then_some(entry), world.repeat_events)
             };
