@@ -21,7 +21,7 @@ use super::dial::{Credential, Dial, DialError, Socket, packet};
 use super::dial_race::{self, AfterFailure, Race, Winner};
 use super::event_marks::EventMarks;
 use super::events::Event;
-use super::expired_ranges::{ExpiredRanges, Range};
+use super::expired_ranges::ExpiredRanges;
 use super::nodes::Nodes;
 use super::options::{Options, Seen};
 use super::protocol::{Accepted, Entry, Fault, Frame, Letter, Request, Resume};
@@ -503,10 +503,10 @@ impl Connection {
         }
         match &frame {
             Frame::Entry { entry: Entry::Receipt(receipt), .. } => {
-                self.expired.add(&receipt.conv, &frames::expired_in(bytes, format));
+                self.expired.add(&receipt.conv, &receipt.expired);
             }
             Frame::Entry { entry: Entry::Expired(it), .. } if it.conv.starts_with("u:") => {
-                self.expired.add(&it.conv, &[Range { from: it.seq, to: it.seq }]);
+                self.expired.add(&it.conv, &[it.seq..=it.seq]);
             }
             _ => {}
         }

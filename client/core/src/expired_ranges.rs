@@ -14,8 +14,14 @@ const RANGES_MAX: usize = 64;
 /// Inclusive range of `seq`, as the protocol has it.
 #[derive(Debug, Clone, Copy, Deserialize)]
 pub(super) struct Range {
-    pub(super) from: u64,
-    pub(super) to: u64,
+    from: u64,
+    to: u64,
+}
+
+impl Range {
+    pub(super) const fn inclusive(self) -> RangeInclusive<u64> {
+        self.from..=self.to
+    }
 }
 
 type Ranges = BTreeMap<String, Vec<RangeInclusive<u64>>>;
@@ -29,13 +35,13 @@ impl ExpiredRanges {
         self.lock().get(conv).cloned().unwrap_or_default()
     }
 
-    pub(super) fn add(&self, conv: &str, added: &[Range]) {
+    pub(super) fn add(&self, conv: &str, added: &[RangeInclusive<u64>]) {
         if added.is_empty() {
             return;
         }
         let mut all = self.lock();
         let ranges = all.entry(conv.to_owned()).or_default();
-        ranges.extend(added.iter().map(|it| it.from..=it.to).filter(|it| !it.is_empty()));
+        ranges.extend(added.iter().filter(|it| !it.is_empty()).cloned());
         ranges.sort_by_key(|range| *range.start());
         ranges.dedup_by(|next, range| {
             let touches = *next.start() <= range.end().saturating_add(1);
@@ -64,22 +70,19 @@ impl ExpiredRanges {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::frames::{Format, expired_in};
 
     #[test]
     fn the_ranges_of_receipts_are_united() {
         let ranges = ExpiredRanges::default();
-        for expired in [r#"[{"from":9,"to":9},{"from":3,"to":5}]"#, r#"[{"from":4,"to":7}]"#] {
-            let frame = format!(r#"{{"n":1,"ev":"receipt","d":{{"expired":{expired}}}}}"#);
-            ranges.add("g:G", &expired_in(frame.as_bytes(), Format::Json));
-        }
+        ranges.add("g:G", &[9..=9, 3..=5]);
+        ranges.add("g:G", &[4..=7]);
         assert_eq!(ranges.of("g:G"), [3..=7, 9..=9]);
     }
 
     #[test]
     fn the_limit_widens_the_oldest_range() {
         let ranges = ExpiredRanges::default();
-        let added: Vec<Range> = (0..66).map(|n| Range { from: 2 * n, to: 2 * n }).collect();
+        let added: Vec<_> = (0..66).map(|n| 2 * n..=2 * n).collect();
         ranges.add("g:G", &added);
         assert_eq!(ranges.of("g:G").len(), RANGES_MAX);
         assert_eq!(ranges.of("g:G")[..2], [0..=4, 6..=6]);

@@ -17,7 +17,6 @@ use serde_json::Value;
 
 use self::fields::{Fields, Name};
 pub(super) use self::outline::outline;
-use super::expired_ranges::Range;
 use super::protocol::{Change, Entry, Fault, Frame, Letter, News, Reply, Request, Resume, Signal};
 
 /// Encoding of frames.
@@ -115,20 +114,6 @@ pub(super) fn decode_marked(
 /// The bytes are no successful reply with these fields.
 pub fn decode_ok<T: DeserializeOwned>(bytes: &[u8], format: Format) -> Result<T, Unreadable> {
     parse::<OkOnly<T>>(bytes, format).map(|reply| reply.ok)
-}
-
-/// Returns the field `expired` of an event `receipt`. Few receipts have it, so only those are decoded
-/// a second time.
-pub(super) fn expired_in(bytes: &[u8], format: Format) -> Vec<Range> {
-    #[derive(Deserialize)]
-    struct Expired {
-        expired: Vec<Range>,
-    }
-    const NAME: &[u8] = b"expired";
-    if !bytes.windows(NAME.len()).any(|window| window == NAME) {
-        return Vec::new();
-    }
-    parse::<DOnly<Expired>>(bytes, format).map_or(Vec::new(), |frame| frame.d.expired)
 }
 
 fn parse<'a, T: Deserialize<'a>>(bytes: &'a [u8], format: Format) -> Result<T, Unreadable> {
@@ -363,6 +348,15 @@ mod tests {
         assert!(matches!(reply, Frame::Ok { re: 4, with: Reply::Accepted(_) }));
         let fault = read(r#"{"re":null,"err":{"code":"bad_request","message":"n","retry":false}}"#);
         assert!(matches!(fault, Frame::Err { re: None, .. }));
+    }
+
+    #[test]
+    fn a_receipt_has_its_expired_ranges() {
+        let text = r#"{"n":1,"ev":"receipt","d":{"conv":"g:G","expired":[{"from":3,"to":5}]}}"#;
+        let Frame::Entry { entry: Entry::Receipt(receipt), .. } = read(text) else {
+            panic!("a receipt")
+        };
+        assert_eq!(receipt.expired, [3..=5]);
     }
 
     #[test]

@@ -219,7 +219,7 @@ impl Client {
         }
         let receipts: Receipts = self.request_as("receipts", json!({"conv": conv})).await?;
         let split = |MemberReceipt { progress, expired }| {
-            (progress, expired.iter().map(|it| it.from..=it.to).collect())
+            (progress, expired.into_iter().map(Range::inclusive).collect())
         };
         Ok(receipts.receipts.into_iter().map(split).collect())
     }

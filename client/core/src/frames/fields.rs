@@ -6,6 +6,7 @@ use serde::de::Visitor;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
+use crate::expired_ranges::Range;
 use crate::protocol::{
     Accepted, Entry, Erased, Expired, Hello, Message, Presence, Receipt, Reply, Sent, Signal,
     Typing, Welcome,
@@ -83,6 +84,7 @@ pub(super) struct Fields {
     by: Option<String>,
     delivered: Option<u64>,
     read: Option<u64>,
+    expired: Option<Vec<Range>>,
     dup: Option<bool>,
     n: Option<u64>,
     head: Option<u64>,
@@ -162,6 +164,7 @@ impl Fields {
                 delivered: self.delivered.unwrap_or_default(),
                 read: self.read.unwrap_or_default(),
                 at: self.at.unwrap_or_default(),
+                expired: self.expired.into_iter().flatten().map(Range::inclusive).collect(),
             }),
             Name::Expired => {
                 Entry::Expired(Expired { conv: self.conv?, mid: self.mid?, seq: self.seq? })

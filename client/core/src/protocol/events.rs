@@ -1,5 +1,7 @@
 //! Events: notifications from a node, with and without a number in the user's log.
 
+use std::ops::RangeInclusive;
+
 use serde::{Deserialize, Serialize};
 
 use super::Change;
@@ -97,6 +99,8 @@ pub struct Receipt {
     pub read: u64,
     /// Time of the change, in milliseconds since the Unix epoch.
     pub at: u64,
+    /// Ranges of `seq` that the watermarks pass, although a recipient never got these messages.
+    pub expired: Vec<RangeInclusive<u64>>,
 }
 
 /// Message that is gone: usually because no device of the recipient fetched it in time.
