@@ -55,6 +55,7 @@ use push::Senders;
 use socket_tokens::SocketTokens;
 use status::View;
 
+pub use documents::client_api;
 pub use error::{NodeError, archive_exit_code, store_exit_code};
 #[doc(hidden)]
 pub use test_faults::CRASH_ON_SIGNAL;

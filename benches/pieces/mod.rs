@@ -175,7 +175,7 @@ fn session() -> Session {
     let mut out = Vec::new();
     session.authenticate(
         Identity::new(alice(), phone(), Grant::default()),
-        None,
+        Start::Device,
         at(0),
         Duration::ZERO,
         &mut out,

@@ -106,9 +106,6 @@ pub use view::{
 };
 pub use zones::{ZoneView, add_zones, zone_lines};
 
-// The node adds the calls for operators that the client API holds.
-pub use crate::node::admin_api::router;
-
 /// Access to the state of the node.
 pub trait StatusSource: Send + Sync {
     /// Returns the status of the cluster as known to this node.

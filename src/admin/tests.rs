@@ -17,12 +17,13 @@ use tower::Service;
 
 use super::{
     AdminTokens, ClusterView, Guard, MetricsView, NodeState, NodeView, Recorder, ReplicaView,
-    SessionView, ShardView, StatusSource, WhereQuery, WhereView, router,
+    SessionView, ShardView, StatusSource, WhereQuery, WhereView,
 };
 use crate::accounts::Pending;
 use crate::api::Code;
 use crate::auth::Tokens;
 use crate::config::Config;
+use crate::node::admin_api::router;
 use crate::traffic_metrics;
 
 struct FakeNode {

@@ -56,7 +56,7 @@ impl Connection {
             self.session.attend(is_attended, running, &mut out);
         }
         let start = login.resume.unwrap_or(Start::Device);
-        self.session.authenticate_at(identity, start, opened, running, &mut out);
+        self.session.authenticate(identity, start, opened, running, &mut out);
         self.carry(out, now, actions);
     }
 

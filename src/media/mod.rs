@@ -121,9 +121,6 @@ pub use replication::repair::RemoteNodes;
 pub use server::{Listener, Server, unavailable_routes};
 pub use verification::{NodeVerification, VerificationState};
 
-// Released path.
-pub use crate::node::documents::client_api as openapi;
-
 /// Time between two updates of the metrics.
 const MEASURE_EVERY: Duration = Duration::from_secs(10);
 /// Time between two searches for expired files in the bucket.

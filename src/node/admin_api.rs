@@ -12,7 +12,7 @@ use crate::pages;
 use crate::rest::{self, Rest};
 
 /// Returns the routes of the admin API. `others` are further calls that need the admin token.
-pub fn router(
+pub(crate) fn router(
     observed: Arc<dyn StatusSource>,
     recorder: Recorder,
     accounts: Arc<Rest>,

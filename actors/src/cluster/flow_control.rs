@@ -158,13 +158,6 @@ impl Credit {
         self.check();
     }
 
-    /// Records a round trip whose way back has no queue. Its time is that of the last `sample`.
-    pub fn round_trip(&mut self, rtt: Duration) {
-        let ended = self.sampled.map_or(Duration::ZERO, |(at, _)| at);
-        self.note_fullness();
-        self.measure(Trip { ended, duration: rtt, inward_delay: 0, bytes: 0 });
-    }
-
     /// Records a round trip, after the confirmations of its frame.
     pub(super) fn measure(&mut self, trip: Trip) {
         self.received += trip.bytes;

@@ -9,12 +9,11 @@ use crate::features::reports::Reports;
 use crate::features::request::View;
 use crate::features::{Applied, Feature};
 use crate::ids::{Conversation, DeviceId, Epoch, Timestamp, UserId};
-use crate::level;
+use crate::message::Refusal;
 use crate::message::access::{Access, Revocation};
 use crate::message::people::{Call, Profile, Settings, VisibleProfile};
 use crate::message::uploaders::{Charge, FileKey, Request, Uploaders};
-use crate::message::{Refusal, sign_in};
-use crate::packet::{self, Answer, Signal, Wire};
+use crate::packet::Signal;
 
 /// Defines methods that call the method of the same name in `Features`.
 macro_rules! forward {
@@ -114,23 +113,6 @@ impl Mailbox {
     /// Revokes tokens of the owner, or locks the account.
     pub fn revoke(&mut self, revocation: Revocation, now: Now, effects: &mut Vec<Effect>) {
         let _never_refused = Access::apply(&mut self.features, revocation, now, effects);
-    }
-
-    /// Returns all privacy settings as an answer.
-    #[must_use]
-    pub fn answer_settings(&self) -> Answer {
-        packet::GetSettings::answer(self.features.privacy(), level::NEWEST)
-    }
-
-    /// Answers a question about credentials or links.
-    pub fn answer_sign_in(&self, query: sign_in::Query) -> Result<Answer, Refusal> {
-        let view = Self::view(Some(self), level::NEWEST, self.epoch);
-        match query {
-            sign_in::Query::Account => view.answer(packet::GetCredentials),
-            sign_in::Query::Invitations => view.answer(packet::ListInvitations),
-            sign_in::Query::Invitation(hash) => view.answer(packet::FindInvitation { hash }),
-            sign_in::Query::GroupTitle(hash) => view.answer(packet::GetGroupTitle { hash }),
-        }
     }
 
     /// Returns a mailbox as the rules of requests see it.

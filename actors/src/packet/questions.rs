@@ -324,12 +324,6 @@ impl Answer {
         GetGroup::reply(self).ok()
     }
 
-    /// Returns the privacy settings.
-    #[must_use]
-    pub fn into_settings(self) -> Option<(people::Settings, privacy::Options)> {
-        Reply::decode(self).ok()
-    }
-
     /// Returns the answer to `Question::Reserve`.
     #[must_use]
     pub fn into_reserved(self) -> Option<Reserved> {

@@ -2,7 +2,7 @@
 
 use super::{Answer, Cost, Question, Reserved, Verdict};
 use crate::features::keys::TakenPackages;
-use crate::features::request::{Failure, Plan, Request, Rule, View};
+use crate::features::request::Request;
 use crate::ids::{Timestamp, UserId};
 use crate::message::gaps::SeqRanges;
 use crate::message::history::{ConversationPage, HistoryPage};
@@ -343,16 +343,6 @@ impl Reply for Reserved {
                 Ok(Self { verdicts, all, credit: Cost::CREDIT_MAX })
             }
             other => Err(other),
-        }
-    }
-}
-
-impl View<'_> {
-    /// Answers a request that only reads.
-    pub(crate) fn answer<R: Rule + Wire>(&self, request: R) -> Result<Answer, Refusal> {
-        match request.plan(self).map_err(Failure::refusal)? {
-            Plan::Reply(reply) => Ok(R::answer(reply, self.level)),
-            Plan::Change(..) => Err(Refusal::Unavailable),
         }
     }
 }

@@ -19,7 +19,7 @@ use super::streams::{Context, Streams};
 use super::{AckedTooFar, Limits, Output, RequestRef, Work};
 use crate::ids::{DeviceId, Epoch, Number, SessionId, ShardId, Timestamp, UserId, shard_of};
 use crate::message::access::{Grant, LoginId};
-use crate::message::{Entry, EntryKind, Position, Resume, Resumed, Send};
+use crate::message::{Entry, EntryKind, Position, Resumed, Send};
 use crate::packet::{DetachReason, LeaderRequest, ShardEvent, ShardRequest, Start};
 
 /// State of one client connection, kept by its gateway.
@@ -155,24 +155,6 @@ impl Session {
     /// `since` is the time at which the socket was opened, by the gateway's clock. Of two sockets
     /// of one device, the newer one stays open.
     pub fn authenticate(
-        &mut self,
-        identity: Identity,
-        resume: Option<Resume>,
-        since: Timestamp,
-        now: Duration,
-        out: &mut Vec<Output>,
-    ) {
-        self.authenticate_at(
-            identity,
-            resume.map_or(Start::Device, Start::Resume),
-            since,
-            now,
-            out,
-        );
-    }
-
-    /// Like `authenticate`, with a position that can have a mark.
-    pub fn authenticate_at(
         &mut self,
         identity: Identity,
         start: Start,

@@ -85,7 +85,7 @@ fn fresh() -> Session {
 fn attached() -> Session {
     let mut session = fresh();
     let mut out = Vec::new();
-    session.authenticate(alice(), None, Timestamp(9), at(0), &mut out);
+    session.authenticate(alice(), Start::Device, Timestamp(9), at(0), &mut out);
     let position = Ok(position(10, 20));
     session.tell(ShardEvent::Attached { generation: 1, position }, at(1), &mut out);
     assert!(matches!(out.last(), Some(Output::Attached(_))));
@@ -97,7 +97,7 @@ fn attached() -> Session {
 fn ready() -> Session {
     let mut session = fresh();
     let mut out = Vec::new();
-    session.authenticate(alice(), None, Timestamp(9), at(0), &mut out);
+    session.authenticate(alice(), Start::Device, Timestamp(9), at(0), &mut out);
     session.tell(
         ShardEvent::Attached { generation: 1, position: Ok(position(10, 10)) },
         at(0),
@@ -315,7 +315,7 @@ fn only_what_was_sent_can_be_acknowledged() {
 fn a_client_hears_of_changes_after_the_reply_to_its_login() {
     let change = || ShardEvent::Changed(AccountPart::Devices);
     let mut session = fresh();
-    session.authenticate(alice(), None, Timestamp(9), at(0), &mut Vec::new());
+    session.authenticate(alice(), Start::Device, Timestamp(9), at(0), &mut Vec::new());
     assert_eq!(did(|out| session.tell(change(), at(1), out)), []);
     let mut session = attached();
     let told = did(|out| session.tell(change(), at(2), out));
@@ -342,7 +342,7 @@ fn a_session_ends_when_its_token_is_revoked() {
 fn a_session_without_a_leader_gives_up() {
     let mut session = fresh();
     let mut out = Vec::new();
-    session.authenticate(alice(), None, Timestamp(9), at(0), &mut out);
+    session.authenticate(alice(), Start::Device, Timestamp(9), at(0), &mut out);
     session.tick(at(9_900), &mut out);
     assert!(!out.contains(&Output::Unavailable));
     session.tick(at(10_000), &mut out);
@@ -642,7 +642,7 @@ fn the_cid_of_an_unanswered_message_stays_in_use() {
     let limits = Limits { cids_max: 2, ..Limits::default() };
     let mut session = Session::new(id(), SHARDS, Arc::new(limits));
     let mut out = Vec::new();
-    session.authenticate(alice(), None, Timestamp(9), at(0), &mut out);
+    session.authenticate(alice(), Start::Device, Timestamp(9), at(0), &mut out);
     session.tell(
         ShardEvent::Attached { generation: 1, position: Ok(position(10, 10)) },
         at(0),
@@ -814,7 +814,7 @@ fn a_session_names_the_accepted_messages_whose_copies_have_not_come_back() {
 fn a_refused_device_can_ask_questions_and_authenticate_again() {
     let mut session = fresh();
     let mut out = Vec::new();
-    session.authenticate(alice(), None, Timestamp(9), at(0), &mut out);
+    session.authenticate(alice(), Start::Device, Timestamp(9), at(0), &mut out);
     let refused = |generation| {
         let position = Err(Refusal::TooManyDevices);
         ShardEvent::Attached { generation, position }
@@ -825,7 +825,7 @@ fn a_refused_device_can_ask_questions_and_authenticate_again() {
     assert!(matches!(&asked[..], [Output::LeaderRequest(_)]), "{asked:?}");
     let answer = ShardEvent::Answer { request: 4, answer: Ok(Answer::Done) };
     assert_eq!(did(|out| session.tell(answer, at(3), out)).len(), 1);
-    session.authenticate(alice(), None, Timestamp(9), at(4), &mut out);
+    session.authenticate(alice(), Start::Device, Timestamp(9), at(4), &mut out);
     assert_eq!(did(|out| session.tell(refused(1), at(5), out)), [], "a late refusal");
     let attached = ShardEvent::Attached { generation: 2, position: Ok(position(10, 20)) };
     let attached = did(|out| session.tell(attached, at(6), out));

@@ -12,7 +12,7 @@ use super::{Stage, stage};
 
 /// Returns the document with the calls of all services.
 fn whole_document() -> ApiDocument {
-    ApiDocument::new(crate::media::openapi())
+    ApiDocument::new(crate::node::client_api())
 }
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE"];
@@ -230,7 +230,7 @@ async fn the_asyncapi_document_names_the_address_of_the_request() {
 
 #[test]
 fn the_document_has_the_forms_that_generators_of_clients_need() {
-    let document = crate::media::openapi();
+    let document = crate::node::client_api();
     let lines = document["components"]["schemas"]["ExportLine"]["oneOf"].as_array().unwrap();
     assert!(lines.iter().all(|line| line["allOf"][0]["$ref"].is_null()));
     let paths = document["paths"].as_object().unwrap();

@@ -191,7 +191,7 @@ async fn every_http_call_answers_as_the_openapi_document_says() {
     let (cluster, url, _) = stage().await;
     let document = web::get(&format!("{url}/v1/openapi.json")).await.unwrap().body;
     let default = |url: &str| json!({"default": url}).to_string();
-    let expected = rookery::media::openapi().to_string();
+    let expected = rookery::node::client_api().to_string();
     let expected =
         expected.replace(&default("http://127.0.0.1:8380"), &default(&cluster.media_url("a")));
     assert_eq!(document.to_string(), expected);

@@ -22,7 +22,7 @@ use actors::mailbox::rules::Policy;
 use actors::mailbox::{self, send_queue};
 use actors::message::access::Grant;
 use actors::message::{Accepted, Entry, EntryKind, Send};
-use actors::packet::Packet;
+use actors::packet::{Packet, Start};
 use actors::router::{Introduction, Router};
 use actors::session::{Identity, Limits};
 use actors::shard::leader::{Notice, Quota};
@@ -329,7 +329,8 @@ impl Node {
                 let (now, wall) = (self.now(), env.wall(self.wall));
                 self.session(count, env, |session, out| {
                     let identity = Identity::new(user, device, Grant::default());
-                    session.authenticate(identity, resume, wall, now, out);
+                    let start = resume.map_or(Start::Device, Start::Resume);
+                    session.authenticate(identity, start, wall, now, out);
                 });
             }
             At::Socket(connection, up) => {

@@ -9,6 +9,15 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::*;
 use crate::cluster::frame::FRAME_BYTES_MAX;
 
+impl Credit {
+    /// Records a round trip whose way back has no queue. Its time is that of the last `sample`.
+    fn round_trip(&mut self, rtt: Duration) {
+        let ended = self.sampled.map_or(Duration::ZERO, |(at, _)| at);
+        self.note_fullness();
+        self.measure(Trip { ended, duration: rtt, inward_delay: 0, bytes: 0 });
+    }
+}
+
 fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }

@@ -91,12 +91,7 @@ impl Group {
     }
 
     /// Returns the senders that must get a receipt after a change, with the progress of all other
-    /// people. Each progress is reported once.
-    pub fn due_receipts(&mut self, posts: SenderLookup<'_>) -> Vec<(UserId, Watermarks)> {
-        self.sweep_receipts(posts).into_iter().map(|due| (due.to, due.marks)).collect()
-    }
-
-    /// Like `due_receipts`, with the messages that had none of these people as a recipient.
+    /// people and the messages that had none of them as a recipient. Each progress is reported once.
     pub(crate) fn sweep_receipts(&mut self, posts: SenderLookup<'_>) -> Vec<DueReceipt> {
         let mut senders = Senders::new();
         for kind in KINDS {
@@ -125,13 +120,13 @@ impl Group {
         (first.0 < u64::MAX).then(|| (message, Seq(first.0 - 1)))
     }
 
-    /// Returns a range that covers the lookups of `due_receipts` after any change.
+    /// Returns a range that covers the lookups of `sweep_receipts` after any change.
     #[must_use]
     pub fn unreported(&self) -> (Seq, Seq) {
         (self.reported.read.min(self.reported.delivered), Seq(u64::MAX))
     }
 
-    /// Returns ranges that cover the lookups of `due_receipts` after a member's receipt. For
+    /// Returns ranges that cover the lookups of `sweep_receipts` after a member's receipt. For
     /// several receipts, their ranges together do: lookups begin only when one of the two slowest
     /// members moves.
     #[must_use]

@@ -130,12 +130,6 @@ impl Access {
         self.all_before
     }
 
-    /// Returns whether all logins were ended at once since there were this many revocations.
-    #[must_use]
-    pub const fn has_ended_all_since(&self, revocations: u32) -> bool {
-        revocations < self.all_before
-    }
-
     /// Returns whether a device was removed since there were this many revocations.
     #[must_use]
     pub fn has_removed_since(&self, device: &DeviceId, revocations: u32) -> bool {

@@ -7,13 +7,14 @@ use super::*;
 use crate::ids::{
     Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Seq, ShardId, Timestamp,
 };
+use crate::level;
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::peer_counters::FREE_PEERS_MAX;
 use crate::mailbox::rules::{Effect, Mailbox, Now};
 use crate::message::group::News;
 use crate::message::{Content, Extra, Limit, Send};
-use crate::packet::{Answer, EnvelopeKind};
+use crate::packet::{self, Answer, EnvelopeKind, Wire};
 use crate::shard::state::{Batch, Command, ShardEffect, State};
 
 fn user(name: &str) -> UserId {
@@ -431,7 +432,8 @@ fn the_options_need_level_3_and_are_stored() {
     bob.change_settings(Call::Privacy(update), &mut Vec::new()).unwrap();
     let options = Options { group_add: Permitted::Nobody, hides_reading: true };
     let expected = Answer::Privacy(Settings { last_seen: Permitted::Nobody }, options);
-    assert_eq!(Bench::restored(bob).0.answer_settings(), expected);
+    let stored = Bench::restored(bob).0.features.privacy();
+    assert_eq!(packet::GetSettings::answer(stored, level::NEWEST), expected);
 }
 
 #[derive(Debug, Clone)]

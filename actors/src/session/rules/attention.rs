@@ -49,6 +49,7 @@ mod tests {
     use super::*;
     use crate::ids::{BootId, DeviceId, NodeId, SessionId, ShardId, Timestamp, UserId};
     use crate::message::access::Grant;
+    use crate::packet::Start;
     use crate::session::Identity;
 
     /// Returns the requests to the leader. `None` stands for `Attach`.
@@ -70,7 +71,7 @@ mod tests {
         let (user, device) = (UserId::parse("bob").unwrap(), DeviceId::parse("phone").unwrap());
         let (bob, secs) = (Identity::new(user, device, Grant::default()), Duration::from_secs);
         session.attend(true, secs(1), &mut out);
-        session.authenticate(bob, None, Timestamp(1), secs(1), &mut out);
+        session.authenticate(bob, Start::Device, Timestamp(1), secs(1), &mut out);
         assert_eq!(requests(&mut out), [Some(AttentionReport::For(AttentionReport::LEASE)), None]);
         session.attend(false, secs(2), &mut out);
         session.attend(false, secs(3), &mut out);

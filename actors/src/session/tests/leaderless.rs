@@ -63,7 +63,7 @@ fn a_waiting_session_ends_three_seconds_after_its_node_is_cut_off() {
 fn a_login_ends_after_three_seconds_on_a_node_that_is_cut_off_and_after_ten_on_others() {
     for (is_cut_off, end) in [(true, 3_000), (false, 10_000)] {
         let mut session = fresh();
-        did(|out| session.authenticate(alice(), None, Timestamp(9), at(0), out));
+        did(|out| session.authenticate(alice(), Start::Device, Timestamp(9), at(0), out));
         session.set_cut_off(is_cut_off, at(100));
         let (ticks, told) = wait(&mut session, 60_000);
         assert_eq!((ticks.last(), told.len()), (Some(&at(end)), 1), "{told:?}");
@@ -121,7 +121,7 @@ fn a_watch_is_refused_only_on_a_node_that_is_cut_off() {
 #[test]
 fn a_login_and_each_page_of_its_backlog_wait_for_their_turn() {
     let mut session = fresh().deferring();
-    let out = did(|out| session.authenticate(alice(), None, Timestamp(9), at(0), out));
+    let out = did(|out| session.authenticate(alice(), Start::Device, Timestamp(9), at(0), out));
     assert_eq!((starts(&out).len(), session.deferred_work()), (0, Some(Work::Login)));
     assert_eq!(session.next_tick(), Some(Limits::default().first_attach));
     assert_eq!(starts(&did(|out| session.begin(at(5), out))).len(), 1);

@@ -87,7 +87,7 @@ impl World {
         }
         let now = at(world.now);
         world.act(|session, out| {
-            session.authenticate(alice(), None, Timestamp(1), now, out);
+            session.authenticate(alice(), Start::Device, Timestamp(1), now, out);
         });
         world
     }

@@ -17,7 +17,7 @@ fn reserved(request: u32, verdicts: &[Verdict], messages: u64) -> ShardEvent {
 /// Returns a session without credit and with six waiting messages, and its question.
 fn asking() -> (Session, u32) {
     let (mut session, mut out) = (fresh(), Vec::new());
-    session.authenticate(alice(), None, Timestamp(9), at(0), &mut out);
+    session.authenticate(alice(), Start::Device, Timestamp(9), at(0), &mut out);
     let position = Ok(position(10, 10));
     session.tell(ShardEvent::Attached { generation: 1, position }, at(0), &mut out);
     for n in 1..=6 {

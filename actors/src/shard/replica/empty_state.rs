@@ -42,12 +42,6 @@ impl Replica {
         (self.lacks_state, self.is_blank, self.is_dormant) = (true, true, true);
     }
 
-    /// Whether this replica has never had a state.
-    #[must_use]
-    pub const fn is_blank(&self) -> bool {
-        self.is_blank
-    }
-
     /// Replaces the state by an empty one, after the replica was removed from its group. The vote
     /// and the log stay.
     pub fn discard(&mut self, empty: State) {

@@ -4,9 +4,8 @@ use super::State;
 use crate::features::request::View;
 use crate::ids::{Epoch, Owner, Timestamp, UserId};
 use crate::mailbox::rules::Mailbox;
-use crate::message::moderation::{self, OwnerKind};
+use crate::message::moderation::OwnerKind;
 use crate::message::{Refusal, group, recovery};
-use crate::packet::{self, Answer, Wire};
 
 /// Maximum number of owners with due backups in a page.
 const DUE_PAGE: u16 = 256;
@@ -61,44 +60,6 @@ impl State {
         let mailbox = self.mailbox(owner).ok_or(Refusal::NotFound)?;
         let group = mailbox.group().ok_or(Refusal::NotFound)?;
         Ok((group.description(), group.access(), mailbox.log().newest_at()))
-    }
-
-    /// Answers an operator's question about reports or groups.
-    pub fn answer_moderation(
-        &self,
-        owner: &UserId,
-        query: &moderation::Query,
-    ) -> Result<Answer, Refusal> {
-        use moderation::Query;
-        match *query {
-            Query::Owners { kind, ref after, limit } => Ok(packet::ListOwners::answer(
-                self.owner_page(kind, after.as_ref(), limit),
-                self.level(),
-            )),
-            Query::Reports => self.view(owner).answer(packet::ListReports),
-            Query::Report(key) => self.view(owner).answer(packet::GetReport { key }),
-            Query::Group => {
-                Ok(packet::InspectGroup::answer(self.inspect_group(owner)?, self.level()))
-            }
-        }
-    }
-
-    /// Answers a question about spare keys or backups.
-    pub fn answer_recovery(
-        &self,
-        owner: &UserId,
-        query: &recovery::Query,
-    ) -> Result<Answer, Refusal> {
-        use recovery::Query;
-        match *query {
-            Query::Present => self.view(owner).answer(packet::GetRecovery),
-            Query::Replaced => self.view(owner).answer(packet::GetReplaced),
-            Query::DueHeads(at) => self.view(owner).answer(packet::ListDueHeads { at }),
-            Query::DueOwners { at, ref after } => Ok(packet::ListDueOwners::answer(
-                self.due_owners(at, after.as_ref())?,
-                self.level(),
-            )),
-        }
     }
 
     /// Mailboxes stay after their last report. The schedule saves loading them for each list.

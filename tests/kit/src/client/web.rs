@@ -82,7 +82,7 @@ pub async fn send(request: Request<Full<Bytes>>) -> Result<Answer, String> {
 /// Checks an answer against the OpenAPI document. All tests do this, whatever their subject is.
 fn check(method: &Method, url: &str, status: u16, headers: &HeaderMap, body: &[u8]) {
     static API: LazyLock<ApiDocument> =
-        LazyLock::new(|| ApiDocument::new(rookery::media::openapi()));
+        LazyLock::new(|| ApiDocument::new(rookery::node::client_api()));
     let target = url.splitn(4, '/').nth(3).map(|rest| format!("/{rest}")).unwrap_or_default();
     if !target.starts_with("/v1/") {
         return;

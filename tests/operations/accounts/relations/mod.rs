@@ -81,7 +81,7 @@ fn documented() -> BTreeSet<String> {
     let entries = |object: &Value| object.as_object().unwrap().clone().into_iter();
     let operations = entries(&rookery::gateway::asyncapi()["operations"]);
     let ops = operations.filter(|(_, op)| op["action"] == "receive").map(|(name, _)| name);
-    let calls = entries(&rookery::media::openapi()["paths"]).flat_map(|(path, item)| {
+    let calls = entries(&rookery::node::client_api()["paths"]).flat_map(|(path, item)| {
         entries(&item).map(move |(method, _)| format!("{} {path}", method.to_uppercase()))
     });
     ops.chain(calls).collect()

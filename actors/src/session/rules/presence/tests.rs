@@ -8,6 +8,7 @@ use proptest::{prop_assert, prop_assert_eq, proptest};
 use super::*;
 use crate::ids::{BootId, DeviceId, NodeId, SessionId, Timestamp, millis};
 use crate::message::access::Grant;
+use crate::packet::Start;
 use crate::session::{Limits, RETRY_MAX};
 
 const SHARDS: u16 = 4;
@@ -36,7 +37,7 @@ impl Bench {
         let mut session = Session::new(id, SHARDS, Arc::new(limits));
         let phone = DeviceId::parse("phone").unwrap();
         let (mut out, ann) = (Vec::new(), Identity::new(user("ann"), phone, Grant::default()));
-        session.authenticate(ann, None, Timestamp(1), at(0), &mut out);
+        session.authenticate(ann, Start::Device, Timestamp(1), at(0), &mut out);
         Self { session, out: Vec::new() }
     }
 

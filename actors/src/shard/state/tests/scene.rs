@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::features::request::Rule;
+use crate::features::request::{Failure, Plan, Rule};
 use crate::mailbox::log::ReadResult;
 use crate::message::gaps::SeqRanges;
 use crate::message::{Entry, EntryKind, group};
@@ -157,7 +157,10 @@ impl Scene {
         owner: &UserId,
         request: R,
     ) -> Result<R::Reply, Refusal> {
-        R::result(self.state.view(owner).answer(request))
+        match request.plan(&self.state.view(owner)).map_err(Failure::refusal)? {
+            Plan::Reply(reply) => R::result(Ok(R::answer(reply, self.state.level()))),
+            Plan::Change(..) => Err(Refusal::Unavailable),
+        }
     }
 
     /// Returns `delivered` and the ranges of a user's newest receipt.
