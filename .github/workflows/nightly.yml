@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [simulation, chaos, flips, properties, orders, walks, absences, pushes, fuzz, machines, audit, upgrades]
+        part: [simulation, chaos, flips, properties, orders, walks, absences, pushes, fuzz, machines, audit]
         runner: [ubuntu-24.04]
         include:
           # No other check compiles for ARM64 before a release.
@@ -24,7 +24,7 @@ jobs:
     container:
       image: rust:1.95-bookworm
       # These parts create namespaces. Without the privileges, they skip those checks.
-      options: --init ${{ contains(fromJSON('["machines", "packages", "upgrades"]'), matrix.part) && '--privileged' || '' }}
+      options: --init ${{ contains(fromJSON('["machines", "packages"]'), matrix.part) && '--privileged' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:

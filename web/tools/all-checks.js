@@ -18,10 +18,8 @@ const RUST_COSTS = join(LOGS, "rust-costs");
 /** Slots of a job of cargo. Two such jobs never run together, because they would wait for each other's lock. */
 const CARGO_SLOTS = 2;
 
-/** Web tests that `.ci/nightly` runs: the judge of the walks, three machines, and releases before the last one. */
-const NIGHTLY_FILES = /^tests\/((walk\/judge|servers\/three-machines)\.test\.js$|upgrades\/older\/)/;
-/** Part of the names of the Rust tests that run releases before the last one. */
-const NIGHTLY_NAMES = "release_0_";
+/** Web tests that `.ci/nightly` runs: the judge of the walks, and three machines. */
+const NIGHTLY_FILES = /^tests\/(walk\/judge|servers\/three-machines)\.test\.js$/;
 
 /** Targets of the second tier, such as `--test disks`. The alias `long-tests` lists them. */
 const LONG_TARGETS = [...read(".cargo/config.toml").matchAll(/"(--test|--bin)", "(\w+)"/g)].map(
@@ -49,7 +47,7 @@ function longTests(target) {
   const name = target.split(" ")[1];
   const runner = ["sh", "-c", `case "$0" in */deps/${name}-*) exec "$0" "$@" ;; esac`];
   const setting = `target.'cfg(all())'.runner = ${JSON.stringify(runner)}`;
-  const command = ["cargo", "long-tests", "--locked", "--config", setting, "--", "--skip", NIGHTLY_NAMES];
+  const command = ["cargo", "long-tests", "--locked", "--config", setting];
   // Chaos loads the machine by itself.
   return { name: `Rust tests: ${name}`, command, folder: ROOT, slots: name === "chaos" ? SLOTS : CARGO_SLOTS };
 }

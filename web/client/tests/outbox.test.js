@@ -4,13 +4,14 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import WebSocket from "ws";
 import { eventually } from "../../tests/support/eventually.js";
+import { RELEASES } from "../../tests/upgrades/recordings.js";
 import { lacks, withSources } from "../../tests/upgrades/released-sources.js";
 import { UNSENT } from "../model/row.js";
 import { add } from "../outbox/rows.js";
 import { memoryStore, openChat } from "../rookery.js";
 import { isLive, skip, start, until } from "./cluster.js";
 
-const RELEASE = "8d7a04cc";
+const RELEASE = RELEASES.at(-1).commit;
 
 let cluster;
 before(async () => (cluster = skip ? undefined : await start(1)));
@@ -100,7 +101,7 @@ async function costOf(t, openChat, seal) {
   return write.calls.filter(isOfOutbox).length;
 }
 
-test("a text costs no more writes than in 0.5.0", { skip: skip || lacks(RELEASE) }, async (t) => {
+test("a text costs no more writes than in the previous release", { skip: skip || lacks(RELEASE) }, async (t) => {
   await withSources(RELEASE, ["client", "package.json"], async (folder) => {
     const released = await import(`${folder}/client/rookery.js`);
     for (const seal of [undefined, sealWith(async (_, { kind, body }) => ({ kind, body: `${body}!` }))]) {

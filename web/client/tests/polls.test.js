@@ -2,11 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import WebSocket from "ws";
 import { lineOf, rowsOf } from "../../e2ee/group-history/rules.js";
-import { RELEASES } from "../../tests/upgrades/recordings.js";
-import { lacks } from "../../tests/upgrades/released-sources.js";
-import { releasedLibrary } from "../../tests/walk/library.js";
 import { project } from "../model/projection.js";
 import { admits } from "../model/roles.js";
 import { UNSENT } from "../model/row.js";
@@ -65,54 +61,40 @@ test("a new member gets the same result from the shared history", () => {
   assert.deepEqual(result(...rowsOf(JSON.parse(lineOf(POLL, NOTES, 0)), where)), ["cem", ["bob"], []]);
 });
 
-const { commit } = RELEASES.find(({ version }) => version === "0.6.0");
+test("all devices agree on a former admin's closing", { skip }, async (t) => {
+  const cluster = await start(1);
+  const [url] = cluster.urls;
+  const device = (user) => open(url, user, { store: memoryStore() });
+  const chats = ["ann", "bob", "eve"].map(device);
+  t.after(() => Promise.all(chats.map((chat) => chat.close())).then(cluster.stop));
+  await Promise.all(chats.map(isLive));
+  const { conv } = await chats[0].createGroup("Club", ["bob", "eve"]);
+  const [ann, bob, eve] = chats.map((chat) => chat.talk(conv));
+  const pollIn = async (talk, isDue = () => true) =>
+    (await until(talk.messages, (all) => all.some((each) => each.mid && each.poll && isDue(each.poll)))).find(
+      ({ poll }) => poll,
+    );
 
-test(
-  "all devices agree on a former admin's closing, and 0.6.0 shows only the poll",
-  { skip: skip || lacks(commit) },
-  async (t) => {
-    const load = await releasedLibrary(commit, `export { openChat } from "./client/rookery.js";`);
-    const cluster = await start(1);
-    const [url] = cluster.urls;
-    const login = { user: "eve", password: "correct horse", register: true };
-    const device = (user) => open(url, user, { store: memoryStore() });
-    const chats = [
-      device("ann"),
-      device("bob"),
-      load(globalThis).openChat({ url, login, WebSocket, store: memoryStore() }),
-    ];
-    t.after(() => Promise.all(chats.map((chat) => chat.close())).then(cluster.stop));
-    await Promise.all(chats.map(isLive));
-    const { conv } = await chats[0].createGroup("Club", ["bob", "eve"]);
-    const [ann, bob, eve] = chats.map((chat) => chat.talk(conv));
-    const pollIn = async (talk, isDue = () => true) =>
-      (await until(talk.messages, (all) => all.some((each) => each.mid && each.poll && isDue(each.poll)))).find(
-        ({ poll }) => poll,
-      );
+  await bob.poll("Who comes?", ["I", "Not I"]);
+  const poll = await pollIn(eve);
+  const forged = { to: conv, cid: "forged", kind: ".close-poll", body: "", reply_to: poll.mid };
+  await chats[2].call("POST /v1/messages", forged);
+  await assert.rejects(chats[2].call("POST /v1/messages", { ...forged, cid: "claim", ...AS_ADMIN }), {
+    code: "forbidden",
+  });
+  await eve.vote(poll, [0]);
+  await ann.closePoll(await pollIn(ann, ({ options }) => options[0].users.length));
+  await pollIn(bob, ({ closed }) => closed);
+  await ann.role("eve", "admin");
+  await eve.role("ann", "member");
+  await eve.vote(poll, [1]);
+  await eve.send("Done");
 
-    await bob.poll("Who comes?", ["I", "Not I"]);
-    const poll = await pollIn(eve);
-    const forged = { to: conv, cid: "forged", kind: ".close-poll", body: "", reply_to: poll.mid };
-    await chats[2].call("POST /v1/messages", forged);
-    await assert.rejects(chats[2].call("POST /v1/messages", { ...forged, cid: "claim", ...AS_ADMIN }), {
-      code: "forbidden",
-    });
-    await eve.vote(poll, [0]);
-    await ann.closePoll(await pollIn(ann, ({ options }) => options[0].users.length));
-    await pollIn(bob, ({ closed }) => closed);
-    await ann.role("eve", "admin");
-    await eve.role("ann", "member");
-    await eve.vote(poll, [1]);
-    await eve.send("Done");
-
-    chats.push(device("bob"));
-    const isDone = (all) => all.some(({ mid, body }) => mid && body === "Done");
-    for (const talk of [ann, bob, chats[3].talk(conv)]) {
-      await until(talk.messages, isDone);
-      assert.deepEqual(resultOf(await pollIn(talk)), ["ann", ["eve"], []]);
-    }
-    const kinds = (await until(eve.messages, isDone)).flatMap(({ kind, change }) => (change ? [] : kind));
-    assert.deepEqual(kinds, ["poll", "text"]);
-    await assert.rejects(ann.closePoll(poll), { code: "forbidden" });
-  },
-);
+  chats.push(device("bob"));
+  const isDone = (all) => all.some(({ mid, body }) => mid && body === "Done");
+  for (const talk of [ann, bob, eve, chats[3].talk(conv)]) {
+    await until(talk.messages, isDone);
+    assert.deepEqual(resultOf(await pollIn(talk)), ["ann", ["eve"], []]);
+  }
+  await assert.rejects(ann.closePoll(poll), { code: "forbidden" });
+});

@@ -2,16 +2,10 @@
 
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
-import WebSocket from "ws";
 import { skip, start, until } from "../../client/tests/cluster.js";
 import { filesWith } from "../../tests/support/disk-search.js";
-import { eventually } from "../../tests/support/eventually.js";
-import { RELEASES } from "../../tests/upgrades/recordings.js";
-import { lacks } from "../../tests/upgrades/released-sources.js";
-import { releasedLibrary } from "../../tests/walk/library.js";
 import { Device } from "./backup/devices.js";
 
-const { commit: RELEASE } = RELEASES.find(({ version }) => version === "0.5.0");
 let cluster;
 let users = 0;
 
@@ -66,26 +60,15 @@ test("neither clear text nor another user sets a nickname", { skip }, async () =
   assert.equal(ann.chat.person(eve.user).value.nickname, undefined);
 });
 
-test(
-  "a device of 0.5.0 shows nothing, and has the name after its upgrade",
-  { skip: skip || lacks(RELEASE) },
-  async () => {
-    const old = (await releasedLibrary(RELEASE))(globalThis);
-    const phone = await join();
-    const laptop = Object.assign(new Device(phone.url, phone.user), {
-      open: (url, user, options) =>
-        old.openChat({ url, WebSocket, login: { user, password: "correct horse" }, ...options }),
-      openSeal: old.openSeal,
-    });
-    await approve(phone, await laptop.start());
-    await phone.chat.setNickname("bob", "Dad");
-    await eventually(async () => (await phone.vault.read("self", { from: "nicknames", to: "nicknames" }))[0]?.length);
-    await phone.chat.talk(phone.conv).send("note");
-    await laptop.sees(phone, "note");
-    assert.deepEqual(await laptop.texts(phone), ["note"]);
-    await Promise.all([phone.stop(), laptop.stop()]);
+test("a device takes the names that version 0.5.0 has decrypted and hidden", { skip }, async () => {
+  const phone = await join();
+  const laptop = await approve(phone, await phone.another());
+  await phone.chat.setNickname("bob", "Dad");
+  await shows(laptop, "bob", "Dad");
+  await Promise.all([phone.stop(), laptop.stop()]);
+  await laptop.store.write([{ table: "nicknames", key: "bob" }]);
+  await laptop.vault.write([{ table: "self", key: "nicknames" }]);
 
-    const upgraded = Object.assign(new Device(phone.url, phone.user), { store: laptop.store, vault: laptop.vault });
-    await shows(await upgraded.start(), "bob", "Dad");
-  },
-);
+  const upgraded = Object.assign(new Device(phone.url, phone.user), { store: laptop.store, vault: laptop.vault });
+  await shows(await upgraded.start(), "bob", "Dad");
+});

@@ -63,16 +63,6 @@ class Profile extends Device {
   blocked() {
     this.world.excuses.grant("slow storage");
   }
-
-  /** Whether the library is that of 0.6.0 or before, which neither ends its questions nor keeps all erasures. */
-  get isReleased() {
-    return this.user === RELEASED;
-  }
-
-  /** Whether the library is that of 0.5.0 or before, which has no rules for long absences. */
-  get isOutdated() {
-    return this.user === RELEASED && this.world.hasOutdated;
-  }
 }
 
 /** Pool of the devices' connections, which notes when any device writes to a chain. */
@@ -122,13 +112,12 @@ export class Family {
   }
 
   /**
-   * `libraries.released` adds a fourth person. `libraries.isOutdated` says that it is of 0.5.0 or before.
+   * `libraries.released` adds a fourth person.
    * `outsiders` is the number of the club's members beside the family. Without any, there is no club.
    */
   async start(libraries, { hasShortTokens, outsiders = 0 }) {
     const { node } = this;
     this.#libraries = libraries;
-    this.hasOutdated = Boolean(libraries.isOutdated);
     this.relatives = [...PEOPLE, ...(libraries.released ? [RELEASED] : [])];
     const members = Array.from({ length: outsiders }, (_, i) => `member-${String.fromCharCode(97 + i)}`);
     this.users = [...this.relatives, ...members];
@@ -240,7 +229,6 @@ export class Family {
     if (!this.groups.has(to)) return;
     this.log(`${device.name} begins generation ${number} of ${this.nameOf(to)}`);
     if (this.groups.get(to).budget.begun(device, cid, number)) return;
-    if (device.isReleased) return void this.excuses.grant("generation of a release");
     const text = `no event justifies generation ${number} of ${this.nameOf(to)}, which ${device.name} has begun`;
     this.report([{ kind: "too many generations", subject: to, text }]);
   }
@@ -252,7 +240,7 @@ export class Family {
     const asked = mids.length ? entries.map(({ word }) => word).join(" ") || "a setting" : "all messages";
     this.log(`${device.name} asks ${this.nameOf(to)} for ${asked}`);
     const late = to !== `u:${device.user}` && entries.find((entry) => this.model.isPastAsking(entry, device.user));
-    if (!late || (device.isReleased && this.excuses.grant("question of a release"))) return;
+    if (!late) return;
     const text = `${device.name} asks for ${late.word}, which nobody may send any more`;
     this.report([{ kind: "pointless question", subject: device.name, text }]);
   }

@@ -130,7 +130,6 @@ export class Judge {
   /** Checks all that holds after all devices have been online together. */
   checkRepair() {
     for (const view of this.#views()) {
-      if (view.device.isOutdated && this.excuses.grant("outdated client")) continue;
       for (const text of view.texts)
         if (this.#model.mayHaveEnded(text)) this.#checkSharedErasure(view, text);
         else this.#checkSources(view, text);
@@ -146,7 +145,7 @@ export class Judge {
         const { mids = [] } = kind === ".missing" && from !== device.user ? JSON.parse(body) : {};
         return this.#model.entries.some((entry) => mids.includes(entry.mid) && entry.from !== device.user);
       };
-      if (!device.disk.valuesOf("tasks").some(isForeign) || this.#isRelease(device, "task")) continue;
+      if (!device.disk.valuesOf("tasks").some(isForeign)) continue;
       const text = `${device.name} keeps a question for the message of another user`;
       this.faults.push({ kind: "foreign task", subject: device.name, text });
     }
@@ -174,13 +173,7 @@ export class Judge {
     if (text.kind !== "text") return;
     const row = this.#screens.get(device).get(model.convOf(text, device.user))?.rowOf(text);
     const isErased = text.erasedAt && (device.memory.erasures.has(text.mid) || row?.erased);
-    const kind = isErased ? "erased text stored" : model.hasDisappeared(text) && "disappeared text stored";
-    return kind && !this.#isRelease(device, "stored text") && kind;
-  }
-
-  /** Excuses the last release from a rule that it lacks. */
-  #isRelease({ isReleased }, subject) {
-    return isReleased && this.excuses.grant(`${subject} of a release`);
+    return isErased ? "erased text stored" : model.hasDisappeared(text) && "disappeared text stored";
   }
 
   /** Records the words on the screens, which these devices must keep. */
@@ -193,9 +186,9 @@ export class Judge {
 
   /** Returns the faults in the devices' chains and ciphertexts. */
   static faultsBesideScreens({ devices, model }) {
-    const stale = devices.flatMap(({ name, memory, isOutdated }) =>
+    const stale = devices.flatMap(({ name, memory }) =>
       [...memory.unlisted]
-        .filter(([, visits]) => visits >= UNLISTED_VISITS && !isOutdated)
+        .filter(([, visits]) => visits >= UNLISTED_VISITS)
         .map(([id]) => ({ kind: "forgotten device stays", subject: id, text: `${name} leaves ${id} in the chain` })),
     );
     return [...stale, ...model.inClearText.map(({ word }) => ({ kind: "clear text", subject: word, text: word }))];
@@ -236,7 +229,6 @@ export class Judge {
       for (const word of wordsOf(row).filter((each) => !entries.some((entry) => entry.word === each)))
         fault("foreign text", text.word, `shows ${word}`);
     }
-    if (device.isOutdated) return;
     const known = places.filter((place) => place >= 0);
     if (known.some((place, i) => i && place <= known[i - 1])) fault("wrong order", "a text", "is out of place");
     // A chat that has only a gap from before the device stays out of the list.
@@ -249,7 +241,7 @@ export class Judge {
     const model = this.#model;
     for (const { change, users, whileAway } of screen.warnings) {
       const wasAway = model.changesFor(device.user, conv).some((at) => model.hasMissed(device, at));
-      if (change === "reader" && wasAway && (whileAway || this.#isRelease(device, "warning"))) continue;
+      if (change === "reader" && wasAway && whileAway) continue;
       const isUnprovable = change === "keys" && users.every((user) => model.hasUnseenChain(user, device));
       if (isUnprovable && this.excuses.grant("unseen chain of a deleted account")) continue;
       fault("false warning", `a line "${change}"`, `names ${users}${whileAway ? " with whileAway" : ""}`);
@@ -284,8 +276,7 @@ export class Judge {
     if (!text.erasedAt || !screen.shows(text)) return;
     if (this.#model.knowsErasure(text, device)) fault("erased text shown", text.word, "is readable");
     else if (screen.gapsAt(text.erasedAt, texts).length) this.excuses.grant("expired erasure behind a gap line");
-    else if (!this.#isMuted(view, text) && !this.#isRelease(device, "missed erasure"))
-      fault("silent erasure", text.word, "is readable without a line");
+    else if (!this.#isMuted(view, text)) fault("silent erasure", text.word, "is readable without a line");
   }
 
   #checkSharedErasure({ device, screen, fault }, text) {
@@ -303,7 +294,7 @@ export class Judge {
 
   #checkText(view, text) {
     const { device, screen, texts, fault } = view;
-    const { user, memory, isOutdated } = device;
+    const { user, memory } = device;
     const model = this.#model;
     const row = screen.rowOf(text);
     const isReadable = screen.shows(text);
@@ -314,8 +305,6 @@ export class Judge {
     this.counts[isReadable ? "readable" : row ? "placeholders" : "missing"]++;
     for (const { word } of [text, ...this.#shownNotes(text, user)].filter((entry) => !screen.shows(entry)))
       if (memory.words.has(word)) fault("lost", word, "was readable here before");
-    // Version 0.5.0 promises neither gap lines nor keys after an absence, and can count expired messages.
-    if (isOutdated) return void this.excuses.grant("outdated client");
     const users = model.overstatedBy(row?.state, text);
     if (users.length) fault("false check mark", text.word, `shows as ${row.state}, which is not true of ${users}`);
     if (!row && memory.delivered.has(text.mid)) fault("lost", text.word, "was delivered, but has no row");
@@ -346,7 +335,6 @@ export class Judge {
     const edit = model.notesAbout(text).find((note) => note.kind === "edit" && model.isFor(note, user));
     if (!edit || !screen.shows(text) || screen.shows(edit) || device.memory.delivered.has(edit.mid)) return;
     if (!model.mustRepeat(edit, user)) return void this.excuses.grant("expired edit without a source");
-    if ([device, edit.device].some((each) => this.#isRelease(each, "expired edit"))) return;
     if (model.hasLostByRestore(text, device)) return void this.excuses.grant("edit of a text that a restore took");
     fault("edit not repeated", edit.word, `is missing, although ${edit.device.name} has it`);
     this.awaited.add(`${edit.from} ${user} ${edit.conv} ${edit.device.name}`);

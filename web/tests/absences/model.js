@@ -10,7 +10,7 @@
 //    check a sender who has started over and then deleted the account, both without that device seeing it.
 // 3. The devices of a user, and the backup of their chain, give each other all that they can read.
 // 4. Each device of the author answers for a placeholder, if the asker still has the chain of that time. Another chain gets
-//    messages for 30 days, and version 0.5.0 answers for as long. Authors fill no gaps. A block between
+//    messages for 30 days. Authors fill no gaps. A block between
 //    the two suspends the rule.
 // 5. An erased message reaches no user who did not have it before.
 // 6. A check mark counts each addressee who is still in the conversation. A new device acknowledges the whole log without fetching
@@ -295,7 +295,7 @@ export class Model {
     if (isRecent && hasRecord) return true;
     // Other devices of the author record only the readers whose devices they find in the MLS group.
     if (!entry.reached.has(user) && !hasRecord) return false;
-    return !author.isOutdated && entry.chains.get(user) === this.chainOf(user).id;
+    return entry.chains.get(user) === this.chainOf(user).id;
   }
 
   /** Rule 4: whether an entry for an earlier chain of a user had no permitted way into the present chain. */

@@ -156,8 +156,7 @@ async function rest(family) {
     family.story.push(`day ${family.day.toFixed(1)}: nobody writes`);
     await family.until(() => tabs.every((tab) => tab.isLive));
     await family.stay();
-    const devices = questions.all.slice(before).map(({ device }) => device);
-    askers.push(devices.filter(({ isReleased }) => !(isReleased && family.excuses.grant("question of a release"))));
+    askers.push(questions.all.slice(before).map(({ device }) => device));
   }
   const names = [...new Set(askers.slice(-QUIET_DAYS).flat())].map(({ name }) => name);
   if (names.length)

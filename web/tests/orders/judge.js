@@ -22,10 +22,9 @@ const contentOf = (messages) => messages.filter(({ change }) => !change);
 /** What the log says about each message. */
 class Model {
   constructor(order) {
-    const { node, copied, edits, excuses, hasReleasedTabs } = order;
+    const { node, copied, edits, excuses } = order;
     this.order = order;
     this.excuses = excuses;
-    this.hasReleasedTabs = hasReleasedTabs;
     this.node = node;
     this.copied = copied;
     this.edits = edits;
@@ -56,11 +55,6 @@ class Model {
       this.lostDeletions.some((deletion) => deletion.conv === conv) ||
       node.messages.some((row) => row.conv === conv && !this.isCertain(row))
     );
-  }
-
-  /** Whether a tab of 0.6.0 or before has carried the unread messages of a conversation over a restore. */
-  hasUnlistedBadge(conv) {
-    return this.node.messages.some((row) => row.conv === conv && row.from !== "ann" && row.n <= this.node.unlistedUpTo);
   }
 
   /** Whether a restore has dropped a timer that no later one replaces. */
@@ -136,7 +130,6 @@ export async function judge(order) {
   await scheduler.pass(0);
   for (const tab of browser.tabs) tab.crash = undefined;
   if (!browser.tabs.length) order.openTab();
-  if (order.writer.hasDiscarded) order.openPresentTab();
   await scheduler.pass(REST + UPLOAD_REST);
   order.writer.giveUpRefused();
   await scheduler.pass(REST);
@@ -200,14 +193,13 @@ function checkList(model, tab, conv, expect) {
     `${shown} for ${row && model.texts(row)}`,
   );
   const counted = model.node.unread(conv).filter((each) => !model.isDeleted(each));
-  const isUnlisted = () => model.excuse("badge carried by an older tab", model.hasUnlistedBadge(conv));
-  expectUnlessTouched("wrong badge", unread === counted.length || isUnlisted(), `${unread} for ${counted.length}`);
-  // A new device knows only the mentions that it has loaded, and a tab of 0.4.0 records none.
+  expectUnlessTouched("wrong badge", unread === counted.length, `${unread} for ${counted.length}`);
+  // A new device knows only the mentions that it has loaded.
   const isMentioned = counted.some(({ mid, client }) => client?.mentions && !model.node.isErased(mid));
-  const mayMiss = !mentioned && (!tab.watched.has(conv) || model.hasReleasedTabs);
+  const mayMiss = !mentioned && !tab.watched.has(conv);
   expectUnlessTouched(
     "wrong mention",
-    mentioned === isMentioned || model.excuse("unloaded mention", mayMiss) || isUnlisted(),
+    mentioned === isMentioned || model.excuse("unloaded mention", mayMiss),
     `${mentioned}`,
   );
 }

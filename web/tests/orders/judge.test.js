@@ -1,13 +1,10 @@
-// The judge of the orders repeats a seed exactly, finds planted bugs and those of 0.4.0, and shrinks them.
+// The judge of the orders repeats a seed exactly, finds planted bugs, and shrinks them.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { present, released, run, shrink } from "./order.js";
+import { present, run, shrink } from "./order.js";
 import { CHECKED_SEEDS } from "./seeds.js";
 import { stepsOf } from "./steps.js";
-
-const old = await released("3df33584");
-const skip = !old && "the clone lacks version 0.4.0";
 
 /** Returns the steps of the first seed with a kind of fault. Orders with files take longer, so only faults of the outbox get them. */
 async function find(libraries, kind, hasFiles = false) {
@@ -83,9 +80,4 @@ test("a seed repeats exactly, and shrinks to the steps that its fault needs", as
     (await shrink(libraries, steps, kind)).map(({ action }) => action),
     ["message", "edit"],
   );
-});
-
-test("the judge finds the faults of 0.4.0", { skip }, async () => {
-  for (const kind of ["wrong last message", "wrong badge", "badge stays", "open chat differs", "wrong messages"])
-    await find([old], kind);
 });

@@ -27,10 +27,6 @@ export class Node {
   log = [];
   /** Entries that restores have dropped. */
   lost = [];
-  /** Length of the log when the device has last noticed a restore. It cannot tell these entries from those of the backup. */
-  repeatedUpTo = 0;
-  /** The same, when a tab that lists no carried messages has last noticed a restore or received repeated entries. */
-  unlistedUpTo = 0;
   /** Bodies of the messages that the node refuses for good. */
   refusedBodies = new Set();
   /** Texts whose first `cid` the node refuses, with that `cid` once it is known. */
@@ -161,8 +157,6 @@ export class Node {
     const resumed = resume?.epoch === epoch;
     const n = resumed ? resume.n : 0;
     const reason = resume && !resumed ? "unknown_epoch" : undefined;
-    if (reason) this.repeatedUpTo = log.length;
-    if (!socket.tab.listsCarried && n < this.repeatedUpTo) this.unlistedUpTo = this.repeatedUpTo;
     reply({ n, head: log.length, epoch, resumed, reason, heartbeat_ms: 3_600_000 });
     for (const entry of log.slice(n)) socket.deliver(this.#frameOf(entry));
     socket.deliver({ ev: "caught_up", d: { n: log.length } });

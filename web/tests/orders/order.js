@@ -3,7 +3,6 @@
 
 import { BUSY_LOCK } from "../../client/socket-claim.js";
 import { Excuses } from "../../tools/excuses.js";
-import { RELEASES } from "../upgrades/recordings.js";
 import { libraryOf, releasedLibrary } from "../walk/library.js";
 import { Browser, Tab, globalsOf } from "./browser.js";
 import { judge } from "./judge.js";
@@ -30,23 +29,16 @@ function slotOf(load, hasFiles) {
   return Object.assign(slot, { exports: load(globalsOf(slot)) });
 }
 
-/** Commits of 0.4.0 and 0.5.0. Their tabs keep no order of writing, and give wrong answers about unsent messages. */
-const WITHOUT_ORDER = ["3df33584", "8d7a04cc"];
-/** Commits of the releases up to 0.6.0. Their tabs carry unread messages over a restore as a mere number. */
-const WITHOUT_CARRIED_LIST = [...WITHOUT_ORDER, "3831a8c8"];
-
 /** Returns a library with a copy for each tab that can be open. */
-const withSlots = (load, traits) => ({ load, ...traits, slots: Array.from({ length: SLOTS }, () => slotOf(load)) });
+const withSlots = (load, isPresent) => ({ load, isPresent, slots: Array.from({ length: SLOTS }, () => slotOf(load)) });
 
 /** Returns the library of this tree, with a planted `bug` if given. */
-export const present = async (bug) =>
-  withSlots(await libraryOf(undefined, bug, ENTRY), { isPresent: true, keepsOrder: true, listsCarried: true });
+export const present = async (bug) => withSlots(await libraryOf(undefined, bug, ENTRY), true);
 
-/** Returns the library of a release, by default of the last one. Undefined in a clone without that commit. */
-export async function released(commit) {
-  const load = await releasedLibrary(commit, ENTRY);
-  const listsCarried = !WITHOUT_CARRIED_LIST.includes(commit ?? RELEASES.at(-1).commit);
-  return load && withSlots(load, { isPresent: false, keepsOrder: !WITHOUT_ORDER.includes(commit), listsCarried });
+/** Returns the library of the last release. Undefined in a clone without its commit. */
+export async function released() {
+  const load = await releasedLibrary(undefined, ENTRY);
+  return load && withSlots(load, false);
 }
 
 class ChatTab extends Tab {
@@ -83,7 +75,6 @@ export class Order {
   story = [];
   faults = [];
   excuses = new Excuses();
-  hasReleasedTabs = false;
   /** Time that passes after the present step, in milliseconds. */
   pause = 0;
   /** Ids of the unreadable messages whose texts the device has been given: in a finished step, and in any. */
@@ -113,21 +104,12 @@ export class Order {
     this.#hasFiles = hasFiles;
   }
 
-  openTab(
-    { load, slots, isPresent, keepsOrder, listsCarried } = this.#libraries[this.#opened % this.#libraries.length],
-  ) {
+  openTab({ load, slots, isPresent } = this.#libraries[this.#opened % this.#libraries.length]) {
     // The modules for files remember their chat, so their copy serves only one tab.
     const slot = this.#hasFiles
       ? slotOf(load, true)
       : slots.find(({ tab }) => tab?.browser !== this.browser || !tab.isOpen);
-    const tab = Object.assign(new ChatTab(this, ++this.#opened, slot, (text) => this.#warn(text)), {
-      isPresent,
-      keepsOrder,
-      listsCarried,
-    });
-    this.hasReleasedTabs ||= !tab.chat.messages;
-    this.writer.hasOlderTabs ||= !keepsOrder;
-    return tab;
+    return Object.assign(new ChatTab(this, ++this.#opened, slot, (text) => this.#warn(text)), { isPresent });
   }
 
   #warn(text) {
@@ -135,12 +117,6 @@ export class Order {
     else if (/cannot write to the store/.test(text) && this.#wasFull)
       this.excuses.grant("warning about a full storage");
     else this.faults.push({ kind: "warning", text });
-  }
-
-  /** Makes sure that a tab of this tree is open, if the order has that library. */
-  openPresentTab() {
-    const library = this.#libraries.find(({ isPresent }) => isPresent);
-    if (library && !this.browser.tabs.some(({ isPresent }) => isPresent)) this.openTab(library);
   }
 
   /** Opens a tab with the first library. */

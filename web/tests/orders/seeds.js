@@ -10,7 +10,7 @@ const FAILED = [
   788620357, 668003452, 668799979,
 ];
 
-/** Each seed that has ever failed with tabs of this tree and of 0.6.0 in turns. */
+/** Each seed that has ever failed with tabs of this tree and of a release in turns. */
 export const MIXED_SEEDS = [5000921, 5003366, 5004999, 8201966];
 
 export const CHECKED_SEEDS = new Set([...FAILED, ...Array.from({ length: 1_000 }, (_, index) => index + 1)]);

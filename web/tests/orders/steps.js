@@ -195,8 +195,7 @@ const HERE = {
 /** Returns a step about an unsent message of a tab. */
 const withUnsent = (method, verb) =>
   inTab((tab, random, { writer }) => {
-    // A tab of 0.5.0 or before gives wrong answers.
-    const word = (tab.keepsOrder || method === "again") && writer[method](tab, (all) => choose(all, random));
+    const word = writer[method](tab, (all) => choose(all, random));
     return word && `${verb} ${word}`;
   });
 

@@ -9,7 +9,6 @@ const [AWAITED_MAX, STALLED_AFTER] = [5_000_000, 30_000];
 const wordIn = (body) => /^(?:\{.*"text":")?(own-\d+-)/.exec(body ?? "")?.[1];
 
 export class Writer {
-  hasOlderTabs = false;
   /** Time that an encryption takes, in milliseconds. */
   encryptionTime = 0;
   /** Conversations in which the user has learned that a deleted message stays. */
@@ -86,10 +85,6 @@ export class Writer {
     return wordIn(message.body);
   }
 
-  get hasDiscarded() {
-    return [...this.#written.values()].some(({ discards }) => discards.length);
-  }
-
   /** Deletes the messages that have stayed refused. */
   giveUpRefused() {
     const tab = this.#order.browser.tabs.findLast(({ chat }) => chat.me.value);
@@ -110,7 +105,7 @@ export class Writer {
       const rows = all.filter(({ body }) => wordIn(body) === word);
       const answers = record.discards.map(({ answer }) => answer);
       if (answers.includes(true) && rows.length) yield { kind: "discarded but sent", text: word };
-      if (!this.hasOlderTabs && record.discards.some(({ isDue, answer }) => isDue && !answer))
+      if (record.discards.some(({ isDue, answer }) => isDue && !answer))
         yield { kind: "unsent but doubted", text: word };
       for (const fault of this.#fateFaults(word, record, rows, model))
         if (!model.excuse("written before a restore", record.epoch !== node.epoch)) yield fault;
@@ -140,7 +135,6 @@ export class Writer {
         if (later.tab !== first.tab || later.conv !== first.conv || later.row.n > first.row.n) continue;
         const mayHaveStalled = first.size && this.hasStalled && later.row.at >= first.at + STALLED_AFTER;
         const isExcused =
-          model.excuse("overtaken beside an older tab", this.hasOlderTabs) ||
           model.excuse("written before a restore", first.epoch !== model.node.epoch) ||
           model.excuse("overtaken after a refusal", first.wasRefused) ||
           model.excuse("overtaken large or stalled file", first.size > AWAITED_MAX || mayHaveStalled);

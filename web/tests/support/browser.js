@@ -305,11 +305,7 @@ export async function makeContacts(one, other) {
 
 /** Opens the conversation with a user by the user's exact name. @param {Page} page @param {string} user */
 export async function talkTo(page, user) {
-  // Tests of upgrades also drive the pages of 0.5.0 and earlier, which say "New conversation".
-  await page
-    .getByRole("button", { name: /^New (chat|conversation)$/ })
-    .first()
-    .click();
+  await page.getByRole("button", { name: "New chat", exact: true }).first().click();
   await page.getByRole("searchbox", { name: "Find people" }).fill(user);
   await page.getByRole("list", { name: "People" }).getByRole("button", { name: user }).click();
   await page.getByRole("textbox", { name: "Message" }).waitFor();

@@ -5,7 +5,7 @@
 import { browserTest, makeContacts, messages } from "../support/browser.js";
 import { readStorage } from "./browser-storage.js";
 import { recordNode, releaseOf, replaceNode } from "./recordings.js";
-import { joinUnbundled, writeHistory } from "./scene.js";
+import { writeHistory } from "./scene.js";
 
 const previous = process.env.ROOKERY_PREVIOUS;
 const { version, folder, shards, has } = releaseOf(previous);
@@ -24,8 +24,7 @@ async function writeGroup(visit, ann, bob) {
 /** Writes the encrypted backup of a page's user. Returns its recovery code. */
 async function writeBackup(page) {
   const press = (name) => page.getByRole("button", { name }).click();
-  // Up to 0.5.0, the button says "Keep them".
-  await press(/^(Turn on|Keep them)$/);
+  await press(/^Turn on$/);
   await press("Create a recovery code");
   const code = await page.locator("code-card .digits").innerText();
   await press("I have saved it");
@@ -37,8 +36,7 @@ browserTest(
   `records two profiles of version ${version} and their node`,
   async (visit) => {
     await replaceNode(visit.cluster, { shards });
-    const join = (name) => (version === "0.2.0" ? joinUnbundled(visit, name) : visit.join(name));
-    const [ann, bob] = await Promise.all([join("Ann"), join("Bob")]);
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
     const group = has.includes("group") ? await writeGroup(visit, ann, bob) : undefined;
     const history = await writeHistory(visit, ann, bob);
     const code = has.includes("backup") ? await writeBackup(ann) : undefined;

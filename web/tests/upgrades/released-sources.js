@@ -1,7 +1,7 @@
 // Released sources: files of `web/` from the history of the repository.
 
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { WEB } from "../../tools/test-files.js";
@@ -21,13 +21,3 @@ export async function withSources(commit, paths, use) {
     await rm(folder, { recursive: true });
   }
 }
-
-/** Returns the texts of the library's modules by their paths in `client/`. */
-export async function modulesIn(folder = WEB) {
-  const paths = await readdir(join(folder, "client"), { recursive: true });
-  const read = async (path) => [path, await readFile(join(folder, "client", path), "utf8")];
-  return new Map(await Promise.all(paths.filter((path) => /^(?!tests).*\.js$/.test(path)).map(read)));
-}
-
-/** The same for a release. */
-export const modulesOf = (commit) => withSources(commit, ["client"], modulesIn);

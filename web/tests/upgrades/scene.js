@@ -2,29 +2,12 @@
 
 import assert from "node:assert/strict";
 import { until } from "../../client/tests/cluster.js";
-import { assertAbsent, enterPassword, installed, keeps, messages, say, talkTo } from "../support/browser.js";
+import { assertAbsent, keeps, messages, say, talkTo } from "../support/browser.js";
 import { filesWith } from "../support/disk-search.js";
-import { becomes, eventually } from "../support/eventually.js";
+import { becomes } from "../support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "../support/browser.js" */
-
-/** Creates an account with the pages of version 0.2.0, which do not tell when they are ready. @param {Visit} visit @param {string} name */
-export async function joinUnbundled(visit, name) {
-  const page = await (await visit.profile()).newPage();
-  await page.goto(visit.url);
-  await page.getByRole("group", { name: "Account" }).getByRole("button", { name: "Create account" }).click();
-  await page.getByLabel("Your name").fill(name);
-  await enterPassword(page, visit.user(name.toLowerCase()));
-  await eventually(() =>
-    page.evaluate(async () => {
-      const { chat } = /** @type {any} */ (document.querySelector("talk-list") ?? {});
-      return "keys-announced" in localStorage && (await chat.call("GET /v1/profile", {})).name;
-    }),
-  );
-  await installed(page);
-  return page;
-}
 
 /** Returns the safety number of the open conversation. @param {Page} page */
 async function safetyNumber(page) {

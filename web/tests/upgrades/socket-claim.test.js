@@ -1,4 +1,4 @@
-// The tab with the newest version takes the socket, beside real tabs of the releases that state no version.
+// The tab with the newest version takes the socket, beside a real tab of the previous release.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -57,58 +57,52 @@ test("the library states the version of its package", () => {
   assert.equal(VERSION, JSON.parse(readFileSync(new URL("../../package.json", import.meta.url))).version);
 });
 
-for (const { version, commit } of RELEASES.filter(({ version }) => ["0.5.0", "0.6.0"].includes(version))) {
-  const options = { skip: skip || lacks(commit) };
-
-  test(
-    `a tab takes the socket from ${version} once for its start and each thaw, and never in a call`,
-    options,
-    async (t) => {
-      const { device, clock, openTab, leads } = browserOf(t, `ann${version.replaceAll(".", "")}`);
-      const old = await openTab(await releasedLibrary(commit, ENTRY));
-      const hangUp = await new Promise(
-        (granted) => void device.locks.for(old).request(BUSY_LOCK, () => new Promise(granted)),
-      );
-      const tab = await openTab(present, { hidden: true });
-      const takeovers = () => device.locks.steals.filter((steal) => steal.tab === tab).length;
-      await clock.pass(...SOME_CHECKS);
-      assert.equal(takeovers(), 0);
-      hangUp();
-      await leads(tab);
-
-      tab.freeze();
-      await leads(old);
-      tab.resume();
-      await leads(tab);
-      await clock.pass(...SOME_CHECKS);
-      assert.equal(takeovers(), 2);
-
-      // The browser slows a hidden tab without an event, and the visible one takes it for frozen.
-      void old.chat.tabs.claim(true);
-      await leads(old);
-      await clock.pass(...SOME_CHECKS);
-      assert.equal(takeovers(), 2);
-      tab.events.dispatchEvent(new Event("resume"));
-      await leads(tab);
-    },
-  );
-}
+const { commit } = RELEASES.at(-1);
 
 test(
-  "an older tab that states its version leaves the socket to a newer one, unless that hangs",
-  { skip },
+  "a tab takes the socket from the previous release once for its start and each thaw, and never in a call",
+  { skip: skip || lacks(commit) },
   async (t) => {
-    const { device, clock, openTab, leads } = browserOf(t, "bob");
-    const later = { file: "client/socket-claim.js", from: `"${VERSION}"`, to: '"0.100.0"' };
-    const [first, second] = [await openTab(present), await openTab(present)];
+    const { device, clock, openTab, leads } = browserOf(t, "ann");
+    const old = await openTab(await releasedLibrary(commit, ENTRY));
+    const hangUp = await new Promise(
+      (granted) => void device.locks.for(old).request(BUSY_LOCK, () => new Promise(granted)),
+    );
+    const tab = await openTab(present, { hidden: true });
+    const takeovers = () => device.locks.steals.filter((steal) => steal.tab === tab).length;
     await clock.pass(...SOME_CHECKS);
-    assert.deepEqual([!!first.chat.leader, device.locks.steals], [true, []]);
-    second.close();
-    const newer = await openTab(await libraryOf(undefined, later, ENTRY), { hidden: true });
-    await leads(newer);
-    // Safari stops a tab without the event `freeze`, so it keeps its lock.
-    newer.events = new EventTarget();
-    newer.freeze();
-    await leads(first);
+    assert.equal(takeovers(), 0);
+    hangUp();
+    await leads(tab);
+
+    tab.freeze();
+    await leads(old);
+    tab.resume();
+    await leads(tab);
+    await clock.pass(...SOME_CHECKS);
+    assert.equal(takeovers(), 2);
+
+    // The browser slows a hidden tab without an event, and the visible one takes it for frozen.
+    void old.chat.tabs.claim(true);
+    await leads(old);
+    await clock.pass(...SOME_CHECKS);
+    assert.equal(takeovers(), 2);
+    tab.events.dispatchEvent(new Event("resume"));
+    await leads(tab);
   },
 );
+
+test("an older tab leaves the socket to a newer one, unless that hangs", { skip }, async (t) => {
+  const { device, clock, openTab, leads } = browserOf(t, "bob");
+  const later = { file: "client/socket-claim.js", from: `"${VERSION}"`, to: '"0.100.0"' };
+  const [first, second] = [await openTab(present), await openTab(present)];
+  await clock.pass(...SOME_CHECKS);
+  assert.deepEqual([!!first.chat.leader, device.locks.steals], [true, []]);
+  second.close();
+  const newer = await openTab(await libraryOf(undefined, later, ENTRY), { hidden: true });
+  await leads(newer);
+  // Safari stops a tab without the event `freeze`, so it keeps its lock.
+  newer.events = new EventTarget();
+  newer.freeze();
+  await leads(first);
+});

@@ -129,11 +129,6 @@ export class Judge {
       ?.find((message) => message.mid === mid);
   }
 
-  /** Whether a user runs 0.5.0 or before. These versions do not notice a rollback. */
-  #isOutdated(user) {
-    return user === RELEASED && this.#world.hasOutdated;
-  }
-
   #hasLostDevice(user) {
     return this.#world.devices.some((each) => each.user === user && each.isLost);
   }
@@ -158,8 +153,6 @@ export class Judge {
     // The Rust client hands out a message once in 30 seconds of real time.
     if (row.from === RUST)
       return !this.#excuse("answer of the Rust client", this.#hasLostDevice(user)) && "Rust has it";
-    // After a restore, an outdated client can stop for good.
-    if (this.#excuse("outdated client", this.#isOutdated(row.from) && this.#model.isRestored)) return;
     return !this.#excuse("lost sender", sender.isLost) && "its sender has it";
   }
 
@@ -348,7 +341,6 @@ export class Judge {
         const isExcused =
           this.#excuse("lost sender", content.device.isLost) ||
           this.#excuse("deletion by the sender", model.mayBeDeleted(user, { mid, conv: `u:${RUST}`, at })) ||
-          this.#excuse("outdated client", this.#isOutdated(user) && model.isRestored) ||
           this.#excuse("message to Rust before a restore", model.isConfirmedBeforeRestore({ at }));
         if (!isExcused) this.#fault("missing", terminal, `u:${user}`, content.body);
       }

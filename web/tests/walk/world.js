@@ -52,9 +52,8 @@ export class World {
     this.model = new Model(() => Date.now() + this.#lead);
   }
 
-  /** `libraries.released` and `hasTerminal` add the other clients. `isOutdated` says that the release is 0.5.0 or before. */
-  async start({ present, released, isOutdated = false, hasTerminal }) {
-    this.hasOutdated = isOutdated;
+  /** `libraries.released` and `hasTerminal` add the other clients. */
+  async start({ present, released, hasTerminal }) {
     this.loadPresent = present;
     this.folder = await mkdtemp(join(tmpdir(), "rookery-walk-"));
     const { env } = await NodeClock.create(this.folder, this.#lead);

@@ -1,4 +1,4 @@
-// Test of repair with devices of 0.6.0, which know neither the newer lines of backups and transfers nor notices about edits.
+// Test of repair with devices of the previous release.
 //
 // Each device costs much CPU time, so the steps share two users.
 
@@ -17,7 +17,7 @@ import { storeCopies, takeErasures } from "../chat-rows.js";
 import { Vault } from "../vault.js";
 import { Device } from "./backup/devices.js";
 
-const { commit } = RELEASES.find(({ version }) => version === "0.6.0");
+const { commit } = RELEASES.at(-1);
 
 /** Erased message of which no node knows any more. */
 const ERASED = { conv: "u:friend", mid: timeText(1e12).padEnd(26, "0"), at: 1e12, n: 1, seq: 1, era: -1 };
@@ -59,7 +59,7 @@ async function repeatChanges(author, to) {
   await write(author, to, "end");
 }
 
-test("devices of 0.6.0 take part in repairs", { skip: skip || lacks(commit) }, async (t) => {
+test("devices of the previous release take part in repairs", { skip: skip || lacks(commit) }, async (t) => {
   const { openChat, openSeal } = (await releasedLibrary(commit))(globalThis);
   const cluster = await start(1, "", { url: "", shards: 1 });
   t.after(async () => {

@@ -1,9 +1,0 @@
-// Test of an upgrade: a server of version 0.4.0 gets further machines and a bucket.
-
-import { namespaceTest } from "../../servers/internet.js";
-import { growAfterUpgrade } from "../growth.js";
-import { VERSION_0_4 } from "../programs.js";
-
-namespaceTest("a server of version 0.4.0 grows, and its backups open", import.meta.url, VERSION_0_4.skip, (internet) =>
-  growAfterUpgrade(internet, VERSION_0_4.previous),
-);
