@@ -1,10 +1,16 @@
-// Updates: registers the service worker, and changes to another version of the page when no tab is busy.
+// Updates: registers the service worker, and changes to another version of the page when no tab is busy. That happens
+// at the start of a page, at the user's request, or once no tab is in use.
 
+import { loadFiles } from "../client/internal.js";
 import { followAddedNodes } from "./added-nodes.js";
+import { encryption, requests } from "./encryption/encryption.js";
 import { chooseLanguage, languageSetting } from "./i18n/language.js";
 import { t } from "./i18n/translation.js";
+import { player } from "./media/voice-player.js";
+import { countTabsInUse, updateWhenUnused } from "./tab-use.js";
 import { beginBusy, isAnyBusy, reloadWhenIdle } from "./ui/busy-tabs.js";
 import { toast } from "./ui/toast.js";
+import { updateFinder } from "./update-finder.js";
 
 /** @import { Chat } from "../client/rookery.js" */
 /** @import { Client } from "../client/internal.js" */
@@ -21,12 +27,15 @@ const pause = () => new Promise((resolve) => setTimeout(resolve, LOOK_EVERY));
 
 /** Without a service worker (plain `http` under a name), the page works, but not offline. @param {Chat} chat */
 export async function registerServiceWorker(chat) {
-  watchUnsent(/** @type {Client} */ (chat));
+  const client = /** @type {Client} */ (chat);
+  const reload = () => void reloadWhenIdle(client);
+  watchUnsent(client);
+  updateWhenUnused(() => readTab(client), updateFinder(chat, reload));
   // Safari keeps a page that was left in memory. It has lost its locks, and has missed the notices of other tabs.
-  addEventListener("pageshow", ({ persisted }) => persisted && void reloadWhenIdle(/** @type {Client} */ (chat)));
+  addEventListener("pageshow", ({ persisted }) => persisted && reload());
   const { serviceWorker } = navigator;
   if (!serviceWorker) return;
-  followAddedNodes(/** @type {Client} */ (chat));
+  followAddedNodes(client);
   // The policy of the page allows the address of this one script.
   const { trustedTypes } = /** @type {any} */ (window);
   const policy = trustedTypes?.createPolicy("worker", { createScriptURL: () => SCRIPT });
@@ -34,7 +43,7 @@ export async function registerServiceWorker(chat) {
   const isFirstVisit = !controller;
   serviceWorker.addEventListener("controllerchange", () => {
     // The files of two versions do not fit together, so all tabs reload.
-    if (controller) void reloadWhenIdle(/** @type {Client} */ (chat));
+    if (controller) reload();
     ({ controller } = serviceWorker);
   });
   controller?.postMessage({ isStarted: true });
@@ -68,6 +77,18 @@ export async function registerServiceWorker(chat) {
   });
 }
 
+/** @param {Client} chat @returns {Promise<import("./tab-use.js").Tab>} */
+async function readTab(chat) {
+  const { filesOf } = await loadFiles();
+  return {
+    chat,
+    files: chat.me.value && filesOf(chat),
+    encryption: encryption.value,
+    requests: requests.value,
+    player,
+  };
+}
+
 /** Marks the tab as busy during uploads, and while the user types. @param {Client} chat */
 function watchUnsent(chat) {
   /** @type {(() => void) | undefined} */
@@ -92,9 +113,9 @@ function watchUnsent(chat) {
   });
 }
 
-/** @param {ServiceWorkerRegistration} registration */
+/** Updates a page that has just been opened, and so is in use itself. @param {ServiceWorkerRegistration} registration */
 async function updateOrOffer(registration) {
-  if (await isAnyBusy()) offerUpdate(registration);
+  if ((await isAnyBusy()) || (await countTabsInUse()) > 1) offerUpdate(registration);
   else registration.waiting?.postMessage("activate");
 }
 

@@ -2,6 +2,7 @@
 
 import { asciiDigits } from "../../client/internal.js";
 import { t, tNodes } from "../i18n/translation.js";
+import { busyWith } from "../ui/busy-tabs.js";
 import { bdi, el } from "../ui/element.js";
 import { isMissingModule, reasonOf, toast } from "../ui/toast.js";
 import { matchDeviceCode } from "./device-code.js";
@@ -144,7 +145,7 @@ export class ApprovalForm {
     this.#showError("");
     Object.assign(this.#scanButton, { disabled: true, textContent: t("Approving…") });
     try {
-      await this.#running.approve(device, digits);
+      await busyWith(this.#running.approve(device, digits));
       toast(t("{device} is approved. Keep this page open until your earlier messages are there.", { device: name }));
       return true;
     } catch (error) {

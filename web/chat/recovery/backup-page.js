@@ -10,6 +10,7 @@ import { workingSpares } from "../encryption/passkey-rules.js";
 import { isUnsaved, markCode, takesBackups, unsavedCodes } from "../encryption/recovery-state.js";
 import { checkPasskeys, lacksWorkingSpare, stalePasskeys } from "../encryption/stale-passkeys.js";
 import { t } from "../i18n/translation.js";
+import { busyWith } from "../ui/busy-tabs.js";
 import { exactTime } from "../ui/dates.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -271,7 +272,7 @@ export class BackupPage extends LiveElement {
     this.#card = card;
     try {
       markCode(name, false);
-      await this.#running.addSpare({ code });
+      await busyWith(this.#running.addSpare({ code }));
     } catch (error) {
       this.#card = undefined;
       throw error;

@@ -2,6 +2,7 @@
 
 import { digitBlocks } from "../encryption/device-approval.js";
 import { t } from "../i18n/translation.js";
+import { beginBusy } from "../ui/busy-tabs.js";
 import { fullDate } from "../ui/dates.js";
 import { bdi, el } from "../ui/element.js";
 import { qrPicture } from "../ui/qr-code.js";
@@ -15,8 +16,10 @@ export class CodeCard extends HTMLElement {
   saved = () => {};
   /** Copy outside of the dialog: the only part of the page that is printed. */
   #printout = el("div", { class: "printout" });
+  #endBusy = () => {};
 
   connectedCallback() {
+    this.#endBusy = beginBusy();
     this.className = "inset";
     const heading = el("h3", { tabIndex: -1, text: t("Save your recovery code") });
     this.replaceChildren(
@@ -47,6 +50,7 @@ export class CodeCard extends HTMLElement {
   }
 
   disconnectedCallback() {
+    this.#endBusy();
     this.#printout.remove();
     document.documentElement.classList.toggle("with-printout", !!document.querySelector("body > .printout"));
   }

@@ -6,6 +6,7 @@ import { derivePasskeySeed } from "../account/passkeys.js";
 import { encryption, startEncryption } from "../encryption/encryption.js";
 import { isRecovering } from "../encryption/recovery-state.js";
 import { t } from "../i18n/translation.js";
+import { busyWith } from "../ui/busy-tabs.js";
 import { el } from "../ui/element.js";
 import { ask, tell } from "../ui/sheet.js";
 import { signInOptions } from "../ui/sign-in-options.js";
@@ -55,9 +56,9 @@ function theftField({ device, backup }) {
  */
 async function useSeed(chat, running, seed, before) {
   if (running.device.value.state !== "active") {
-    await running.recover(seed);
+    await busyWith(running.recover(seed));
     offerRemoval(chat, running).catch(toastError);
-  } else if (await running.openBackup(seed, { before })) {
+  } else if (await busyWith(running.openBackup(seed, { before }))) {
     toast(t("Your backup is open. Missing messages are added from it."));
   } else {
     throw new Error(

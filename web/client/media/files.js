@@ -63,6 +63,8 @@ class Files {
   #written = new Map();
   /** Contents that must be prepared before their upload. @type {WeakSet<Blob>} */
   #originals = new WeakSet();
+  /** Contents that the storage does not have. @type {WeakSet<Blob>} */
+  #volatile = new WeakSet();
   /** Uploaded files by the fingerprints of their contents. @type {Map<string, { at: number, file: MediaFile }>} */
   #uploaded = new Map();
   /** @type {Store | undefined} */
@@ -120,6 +122,16 @@ class Files {
     this.#channel?.postMessage({ lacksSpace });
   }
 
+  /** Whether an unsent file or recording exists only in the memory of this page. */
+  get hasUnsaved() {
+    const isVolatile = (/** @type {string} */ key) => {
+      const content = this.#written.get(key);
+      return !!content && this.#volatile.has(content);
+    };
+    const rows = [...this.#chat.tables.outbox.values()].filter(({ progress }) => progress !== undefined);
+    return this.#unstored.size > 0 || rows.some(({ key, cid }) => isVolatile(key ?? cid));
+  }
+
   /** The user has made room, so background downloads resume. */
   spaceFreed() {
     this.#shareSpace(false);
@@ -169,6 +181,7 @@ class Files {
     if (isOriginal) this.#originals.add(content);
     if (this.#written.has(key)) this.#channel?.postMessage({ replaced: key });
     this.#written.set(key, content);
+    this.#volatile.add(content);
     // The upload does not wait for it.
     if (this.#store) void this.#keepWritten(key, content);
   }
@@ -187,11 +200,13 @@ class Files {
     // An original stays until the upload has ended: the prepared content can consist of its parts.
     const table = this.isOriginal(content) ? "originals" : "written";
     // Safari's private windows store no files. The content then stays in memory.
-    while (isFull(await this.#write(table, key, { key, at: Date.now(), content }))) {
+    let failure;
+    while (isFull((failure = await this.#write(table, key, { key, at: Date.now(), content })))) {
       await new Promise((resolve) => setTimeout(resolve, STORE_AGAIN));
       if (!isWanted()) break;
       chat.storageState?.report(content, "full");
     }
+    if (!failure) this.#volatile.delete(content);
     chat.storageState?.report(content);
   }
 
