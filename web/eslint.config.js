@@ -57,7 +57,7 @@ const folderOrder = ROWS.flatMap((row, index) =>
 
 /** Files and folders of `client/`, from top to bottom. A module imports only from its own folder and from lower rows. */
 const LAYERS = [
-  ["rookery.js", "internal.js", "encryption-port.js", "actions.js", "memory-store.js"],
+  ["rookery.js", "internal.js", "encryption-port.js"],
   ["chat.js"],
   ["lifecycle.js", "leader-tab.js", "talks.js"],
   [

@@ -13,7 +13,6 @@ import { APP, Groups } from "./chunk-groups.js";
 import { EMOJI_SOURCES, emojiFiles } from "./emoji-lists.js";
 import { directImports } from "./internal-imports.js";
 import { licencesOf } from "./licences.js";
-import { RELOAD_OFFERS } from "./unbundled-tabs.js";
 import { UNUSED_PACKAGES } from "./unused-packages.js";
 
 /** @import { BuildOptions, Plugin } from "esbuild" */
@@ -32,7 +31,7 @@ const LIBRARY = "client/rookery.js";
 /** Files of `chat/` that keep their names. */
 const PICTURES = /\.(png|svg|webmanifest)$/;
 
-/** Files of the library and of the operator's page that nodes serve. */
+/** Files of the operator's page that nodes serve. */
 const SERVED = /(?<!\.md|\.ts)$/;
 
 /** Address of a file, relative to the module that names it. */
@@ -250,19 +249,17 @@ async function addCopies(bundle, folder, wanted) {
   }
 }
 
-/**
- * Adds the library as one module that imports nothing late, so that no upgrade can mix two versions in a page. Open pages of
- * earlier releases import the other modules, which stay as they are written.
- *
- * @param {Bundle} bundle
- */
+/** Adds the library as one module that imports nothing late, so that no upgrade can mix two versions in a page. @param {Bundle} bundle */
 async function addLibrary(bundle) {
-  await addCopies(bundle, "client", SERVED);
   /** @type {Plugin} */
   const references = {
     name: "references",
     setup: ({ onLoad }) =>
-      onLoad({ filter: /\.js$/ }, async ({ path }) => ({ contents: await withReferences(bundle, path, "client") })),
+      onLoad({ filter: /\.js$/ }, async ({ path }) => {
+        // A build without Node.js serves these sources as they are written.
+        await refuseNewerSyntax(pathOf(path), await readFile(path));
+        return { contents: await withReferences(bundle, path, "client") };
+      }),
   };
   await bundle.add(LIBRARY, {
     outdir: "client",
@@ -291,7 +288,6 @@ export async function buildPages(further) {
     addLibrary(bundle),
     addCopies(bundle, "operator", SERVED),
   ]);
-  for (const [path, text] of RELOAD_OFFERS) bundle.files.set(path, text);
   return bundle.files.set("chat/licences.txt", await licencesOf(WEB, bundle.inputs));
 }
 

@@ -82,7 +82,7 @@ worker.addEventListener("message", (event) => {
   if (data.subscribed)
     event.waitUntil(
       reportFirstLook(data.subscribed).catch(() => {
-        // The device is offline, or the node is older. The next push reports.
+        // The device is offline. The next push reports.
       }),
     );
   if (data.isStarted && clicked && (clicked.tab ?? event.source.id) === event.source.id) {

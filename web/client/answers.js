@@ -1,6 +1,4 @@
 // Answers: tells a node's HTTP answer from that of a proxy or a captive portal. Only a node's own answer is final.
-//
-// An open page of an earlier release can load this file, so it needs nothing of `http.js`.
 
 /** @import { Fault } from "./http.js" */
 

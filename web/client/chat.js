@@ -8,7 +8,6 @@ import { Leader } from "./leader-tab.js";
 import { Lifecycle, endOf } from "./lifecycle.js";
 import { live, register } from "./live.js";
 import { Requests } from "./message-requests.js";
-import { forOlderTabs } from "./messages/older-tabs.js";
 import { MessageStore } from "./messages/store.js";
 import { UNSENT, isSilent } from "./model/row.js";
 import { add } from "./outbox/rows.js";
@@ -220,7 +219,7 @@ export class Client {
   announce() {
     const id = Math.random();
     this.post({ writing: id });
-    return (/** @type {Change[]} */ changes) => this.post({ written: id, changes: forOlderTabs(changes) });
+    return (/** @type {Change[]} */ changes) => this.post({ written: id, changes });
   }
 
   /** Another tab or browser has the connection of this device. */
@@ -246,10 +245,10 @@ export class Client {
    * @param {Notice} notice @param {boolean} [isLate] Whether this tab has read the stored data since the write began.
    */
   async handleNotice(notice, isLate) {
-    const { changes, frame, link, nodes, storage, isNew, isReload, isEnd } = notice;
+    const { changes, frame, link, nodes, storage, isNew, isEnd } = notice;
     if (changes) {
       const current = withoutOutdatedRows(this.data, changes, isLate);
-      this.data.apply(this.messages.receive(current, !notice.written));
+      this.data.apply(this.messages.receive(current));
       if (this.leader) removeLateRows(this.data, changes);
       if (changes.some(({ key }) => key === "session")) this.session?.resume(this.data.session);
       const reloading = isLate && current.length < changes.length && this.reload(["outbox"]);
@@ -285,8 +284,6 @@ export class Client {
       this.post({ nodes: { urls: this.nodes.urls, silent: [] } });
       this.storageState.share();
     }
-    // A tab of an older version has deleted the stored rows.
-    if (isReload) this.#lifecycle.restart();
     if (isEnd) this.signedOut(false, notice.fault && new Refusal(notice.fault));
   }
 

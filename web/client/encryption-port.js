@@ -54,9 +54,9 @@ export { timerDelay } from "./timer-delay.js";
 /**
  * Part of the chat that the encryption uses.
  *
- * @typedef {Pick<import("./chat.js").Client, "call" | "conversations" | "data" | "leader" | "link" | "me" | "name"
- *   | "nodes" | "on" | "openFile" | "options" | "privacyState" | "remembered" | "requestWithRetry" | "requests"
- *   | "share" | "signedIn" | "storageState" | "tables" | "talk" | "user">} ChatPort
+ * @typedef {Pick<import("./chat.js").Client, "call" | "conversations" | "data" | "history" | "leader" | "link" | "me"
+ *   | "messages" | "name" | "nodes" | "on" | "openFile" | "options" | "privacyState" | "remembered" | "requestWithRetry"
+ *   | "requests" | "share" | "signedIn" | "storageState" | "tables" | "talk" | "user">} ChatPort
  */
 /** @typedef {import("./sources/holes.js").Coverage} Coverage */
 /** @typedef {import("./storage/data.js").Data} Data */

@@ -3,8 +3,7 @@
 
 import { filesOf } from "./media/files.js";
 import { openFile } from "./media/open.js";
-import { fileOf } from "./model/file.js";
-import { statedSize } from "./model/stated-size.js";
+import { fileOf, statedSize } from "./model/file.js";
 import { attachmentOf, isSilent, timeOf } from "./model/row.js";
 import { timerDelay } from "./timer-delay.js";
 import { Projector } from "./views/projector.js";

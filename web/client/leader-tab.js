@@ -11,7 +11,6 @@ import { completeStates } from "./message-actions.js";
 import { ExpiryKeeper } from "./messages/expiry-keeper.js";
 import { migrate } from "./messages/migration.js";
 import { touchedBy } from "./messages/notices.js";
-import { changesAfterRepetition, uncountedIn } from "./messages/older-tabs.js";
 import { Purger } from "./messages/purger.js";
 import { canAddress } from "./model/addressees.js";
 import { attachmentOf, isSilent } from "./model/row.js";
@@ -115,8 +114,6 @@ export class Leader {
     const { signal } = this.#end;
     this.#expiries = new ExpiryKeeper(chat.messages, chat.data, signal);
     this.#roles = new RoleKeeper(chat, signal);
-    // A tab of 0.5.0 stores no mark, and does not follow roles.
-    if (this.#data.position?.mark === undefined) this.#roles.forgetAll();
     this.dispatcher = new Dispatcher(
       chat,
       {
@@ -166,21 +163,11 @@ export class Leader {
     this.dispatcher.changed(changes);
     this.#eraseRequests.changed(changes);
     this.#expiries.changed(changes);
-    this.#countAgain(changes);
     if (changes.some(({ row }) => row?.mid && attachmentOf(row)) || this.#fileKeeper)
       this.#keepFiles((keeper) => keeper.changed(changes));
     if (changes.some(({ table, row }) => row && (table === "purges" || table === "edits")))
       queueMicrotask(() => this.cleanUp());
     if (this.#chat.link.value.state === "live") this.#listCompletion.check(touchedBy(changes).keys());
-  }
-
-  /** Restores the unread messages that a tab of 0.6.0 or before has dropped. @param {Change[]} changes */
-  #countAgain(changes) {
-    const inputs = uncountedIn(changes, this.#chat);
-    if (!inputs.length) return;
-    this.#chat.messages
-      .ingest(inputs, { signal: this.#end.signal })
-      .catch((error) => console.warn("rookery: cannot count unread messages:", error));
   }
 
   /** All stored data was read again. */
@@ -264,10 +251,7 @@ export class Leader {
     const wire = this.#wire;
     // A timer that is late means that the browser has frozen this tab.
     if (op === "delay") return wire?.delay ?? 0;
-    // Only tabs of 0.6.0 ask this.
-    if (op === "prepares") return true;
     if (op === "withdrawn") return this.dispatcher.confirmWithdrawal(d.cid);
-    if (op === "withdraw") return this.dispatcher.withdrawUnsent(d);
     if (!wire) throw offline();
     return wire.request(op, d, isRepeatable);
   }
@@ -447,11 +431,7 @@ export class Leader {
       ...(this.#chat.options.stream ? streamChanges(data, arrived, older) : []),
     ];
     if (this.#isLost) return changes;
-    if (n)
-      changes.push(
-        { table: "self", key: "position", row: positionOf(n, epoch, mark) },
-        ...changesAfterRepetition(data, n),
-      );
+    if (n) changes.push({ table: "self", key: "position", row: positionOf(n, epoch, mark) });
     return [...changes, ...this.#expiries.changesAt(n ?? data.position?.n)];
   }
 

@@ -207,13 +207,6 @@ export class Lifecycle {
     else this.end();
   }
 
-  /** Reads the stored data again. */
-  async restart() {
-    const login = this.#chat.session?.login;
-    this.#clear();
-    await this.start(login);
-  }
-
   /** Ends a session whose token was revoked, in all tabs. Keeps the data. */
   async revoke(refusal = new Refusal(REVOKED)) {
     const { data, session } = this.#chat;

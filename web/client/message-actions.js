@@ -4,7 +4,6 @@ import { Refusal } from "./http.js";
 import { CLOSE_POLL, VOTE } from "./model/poll.js";
 import { isNoAdmin } from "./model/roles.js";
 import { changedStars } from "./model/settings.js";
-import { ensurePreparingLeader, hasOriginal } from "./outbox/originals.js";
 import { findRow, retry } from "./outbox/rows.js";
 import * as withdrawals from "./outbox/withdrawals.js";
 
@@ -91,12 +90,11 @@ export async function setState(talk, changes) {
 
 /** @param {Talk} talk @param {Talk["state"]} state @param {string[]} changed */
 function sendState({ chat, conv, summary }, { seq, ...state }, changed) {
-  // An open page of version 0.2 has no summaries.
-  const client = { base: summary?.stateAt ?? 0, changed };
+  const client = { base: summary.stateAt ?? 0, changed };
   return chat.talk(`u:${chat.user}`).post({ kind: ".state", body: JSON.stringify({ conv, ...state }), client });
 }
 
-/** Sends merged settings again, for new devices and earlier releases: these take the newest message whole. @param {Host} chat */
+/** Sends merged settings again, for new devices, which take the newest message whole. @param {Host} chat */
 export async function completeStates(chat) {
   for (const { conv, isStateOwed } of chat.messages.summaries) {
     if (!isStateOwed) continue;
@@ -110,8 +108,6 @@ export async function completeStates(chat) {
 
 /** @param {Talk} talk @param {Message} message @param {Parameters<typeof retry>[2]} [options] */
 export async function sendAgain({ chat, conv }, { key }, options) {
-  const old = findRow(chat.data, conv, key);
-  if (old && hasOriginal(old)) await ensurePreparingLeader(chat);
   const row = findRow(chat.data, conv, key);
   if (row) await retry(chat, row, options);
 }

@@ -151,12 +151,9 @@ export class Requests {
     const selected = new Set();
     for (let from = 0; from < convs.length; from += USERS_MAX) {
       const users = convs.slice(from, from + USERS_MAX).map((conv) => conv.slice(2));
-      const answer = await this.#chat.call("GET /v1/strangers", { users: users.join() }).catch((error) => {
-        // Older nodes lack this call, and their cluster has no requests.
-        if (error.code !== "not_found") throw error;
-      });
-      for (const user of answer ? usersIn(answer) : []) selected.add(user);
-      const row = !answer || "non_contacts" in answer;
+      const answer = await this.#chat.call("GET /v1/strangers", { users: users.join() });
+      for (const user of usersIn(answer)) selected.add(user);
+      const row = "non_contacts" in answer;
       if (row !== this.areAllKnown && data === this.#chat.data)
         void data.commit([{ table: "self", key: ALL_KNOWN, row }]);
     }

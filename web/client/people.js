@@ -118,7 +118,7 @@ export class People {
     this.#timer = setTimeout(() => this.watchAll(), WATCH_EVERY);
     for (const [user, person] of this.#people) {
       if (person.isWatched) this.#watch(user);
-      // Nodes before 0.6.0 send no tags.
+      // Only a tag reports a changed profile.
       const lacksTag = person.isWatched && !this.#tags.has(user);
       if (this.#requested.delete(user) || lacksTag) this.load(user, PROFILE_FOR);
     }

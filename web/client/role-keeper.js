@@ -32,16 +32,6 @@ export class RoleKeeper {
     if (!this.#isRunning && this.#due.size) void this.#run();
   }
 
-  /** Called when this device can have missed changes of groups. */
-  forgetAll() {
-    const { messages } = this.#chat;
-    const known = messages.summaries.filter(({ roles }) => roles?.n);
-    if (!known.length) return;
-    messages
-      .ingest(known.map(({ conv }) => ({ type: "roles", conv })))
-      .catch((error) => console.warn("rookery: cannot forget the roles of groups:", error));
-  }
-
   /** @param {Conv} conv */
   #isUnknown(conv) {
     if (conv[0] !== "g") return false;

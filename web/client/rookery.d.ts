@@ -144,8 +144,8 @@ export interface Chat {
   talk(conv: `g:${string}`): GroupTalk;
   talk(conv: Conv): Talk;
   /**
-   * Name, picture and presence of a user. All are updated while there is a subscription. Without one, and with nodes
-   * before 0.6.0, name and picture are loaded again if they are older than ten minutes.
+   * Name, picture and presence of a user. All are updated while there is a subscription. Without one,
+   * name and picture are loaded again if they are older than ten minutes.
    */
   person(user: string): Live<Person>;
   /**

@@ -1,11 +1,7 @@
 // Seal: the places where the application's encryption gets the content of messages, and gives it back.
-//
-// An open page of an earlier release can load this file. Its chat has no `messages`.
 
 import { CONTENT_FIELDS, contentFieldsIn, withoutContentFields } from "./model/content-fields.js";
 import { DELETE } from "./model/deletion.js";
-import { move } from "./outbox/rows.js";
-import { stageOf } from "./outbox/stages.js";
 
 /** @import { Events, Seal } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -50,32 +46,6 @@ export async function encrypt(chat, row) {
     const message = `the message was not encrypted: ${reason}`;
     return { is: "refused", fault: { code: "unavailable", reasonCode, message, isDowngrade, limit, proxyStatus } };
   }
-}
-
-/** Last call of `close` for each conversation of a chat. @type {WeakMap<Host, Map<string | undefined, Promise<unknown>>>} */
-const turns = new WeakMap();
-
-/**
- * Encrypts and submits a message for an open page of 0.5.0 or before. That page imports this file for each message, and browsers
- * finish these imports in any order. So each call takes the oldest message that is not encrypted.
- *
- * @param {Host} chat @param {string} cid @param {{ submit(row: OutboxRow): void }} leader
- */
-export function close(chat, cid, leader) {
-  const { outbox } = chat.data.tables;
-  const conv = outbox.get(cid)?.conv;
-  const waits = (/** @type {OutboxRow} */ row) =>
-    row.conv === conv && !row.sealed && ["waiting", "maybe-sent"].includes(stageOf(row));
-  const next = async () => {
-    // An earlier turn can have encrypted this message, and given it to an earlier leader.
-    const own = outbox.get(cid);
-    if (own?.sealed) leader.submit(own);
-    const row = [...outbox.values()].find(waits);
-    const event = row && (await encrypt(chat, row));
-    if (event) await move(chat, row.cid, event);
-  };
-  const previous = turns.get(chat) ?? new Map();
-  turns.set(chat, previous.set(conv, Promise.resolve(previous.get(conv)).then(next)));
 }
 
 /**
@@ -181,7 +151,7 @@ async function notifyOfEvents(chat, batch) {
     erasedInGroup: rowsOf("erased").filter(isInGroup),
     // A repeated change has no line in the conversation, so it must explain no reader.
     regrouped: batch.flatMap(({ entry, ev, row }) =>
-      ev === "group" && !chat.messages?.isRepetition({ ...row, n: entry.n }) ? row : [],
+      ev === "group" && !chat.messages.isRepetition({ ...row, n: entry.n }) ? row : [],
     ),
   };
   for (const [event, values] of Object.entries(events))
@@ -216,7 +186,7 @@ export async function deliver(chat, event, value) {
  * @param {Host} chat @param {Row} row
  */
 async function isTrace(chat, { conv, at, mid = "", cid = "" }) {
-  if (conv[0] !== "u" || !chat.messages) return false;
+  if (conv[0] !== "u") return false;
   if (!cid.includes("-story-") && at > Date.now() - STORY_OVER) return false;
   // A known message must lose its content.
   return !(await chat.messages.find(conv, mid));

@@ -5,7 +5,7 @@
 
 import { whileFrozen } from "./storage/freeze.js";
 
-/** Version of this library, as in `package.json`. Tabs up to 0.6.0 state none. */
+/** Version of this library, as in `package.json`. */
 export const VERSION = "0.8.0";
 
 /** Lock that the tabs of the web chat share during calls and other work that must not be disturbed. */

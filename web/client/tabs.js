@@ -20,7 +20,7 @@ import { timerDelay } from "./timer-delay.js";
  * Notice or request to the other tabs of the same user. All values can be cloned. `writing` announces a write, and `written`
  * comes with its `changes`. `fault` is the reason for `isEnd`. `link` comes with the `version` of the tab that has the socket.
  *
- * @typedef {{ writing?: number, written?: number, changes?: Change[], frame?: Frame, link?: any, version?: string, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
+ * @typedef {{ writing?: number, written?: number, changes?: Change[], frame?: Frame, link?: any, version?: string, isNew?: boolean, isEnd?: boolean, claim?: boolean,
  *   delayed?: ConvFault, undone?: ConvFault, story?: object, nodes?: { urls: string[], silent: string[] },
  *   attention?: import("./attention.js").TabReport, fault?: import("./http.js").Fault,
  *   opened?: import("./rookery.js").Conv, storage?: { failure?: import("./storage/write-queue.js").Failure }, ask?: number,
@@ -127,14 +127,9 @@ export class Tabs {
     this.#lead();
   }
 
-  /** Takes the socket from a tab of an older version, as soon as no tab is busy. */
-  claimFromOlder() {
-    return this.#newest.insist();
-  }
-
-  /** The tab with the socket has not carried out a request. It is frozen, or too old for it. */
+  /** The tab with the socket has not carried out a request. One of an older version keeps it while any tab is busy. */
   claimFromUnable() {
-    return this.#newest.isLeaderOlder ? this.claimFromOlder() : this.claim(true);
+    return this.#newest.isLeaderOlder ? this.#newest.insist() : this.claim(true);
   }
 
   /** The browser is freezing this tab, or another one has taken the lock. */

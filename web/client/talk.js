@@ -418,7 +418,7 @@ export class Talk {
     if (mid !== this.draftReplyTo) void this.chat.data.commit([{ table: "replies", key: this.conv, row: mid }]);
   }
 
-  /** Group message that the draft answers privately. A tab of 0.6.0 or before would send a `draftReplyTo` to the nodes. */
+  /** Group message that the draft answers privately. It has a key of its own, because a `draftReplyTo` reaches the nodes. */
   get draftQuote() {
     const [conv, mid] = this.chat.tables.replies.get(`quote ${this.conv}`)?.split(" ") ?? [];
     return contentFieldsIn({ quote: { conv, mid } }).quote;

@@ -28,7 +28,7 @@ export async function firstUnseen(talk) {
   for (const seq of unseenOf(talk.summary)) {
     const row = await findRow(talk, seq);
     if (row?.mid && !row.erased) return talk.find(row.mid);
-    // A tab of 0.6.0 or before removes a message, and leaves its number.
+    // The number has outlasted its message.
     await chat.messages.ingest([{ type: "seen", conv, seqs: [seq] }]);
   }
 }

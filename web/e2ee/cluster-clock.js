@@ -25,7 +25,7 @@ export class ClusterClock {
     this.#offset = (await this.#vault.get("self", "clock")) ?? this.#offset;
   }
 
-  /** Takes the time in the answer of a node. Older versions of the nodes send none. @param {{ server_time_ms?: number }} answer */
+  /** Takes the time in the answer of a node. @param {{ server_time_ms?: number }} answer */
   async set({ server_time_ms: time }) {
     if (time === undefined || Math.abs(time - this.now()) < TOLERANCE) return;
     const offset = time - Date.now();

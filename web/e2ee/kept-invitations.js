@@ -59,8 +59,7 @@ export class KeptInvitations {
         before = next;
       }
     } catch (error) {
-      // Older nodes keep none.
-      if (Object(error).code !== "not_found") console.warn("rookery: cannot load earlier invitations:", error);
+      console.warn("rookery: cannot load earlier invitations:", error);
     }
     return groups;
   }

@@ -22,13 +22,12 @@ const PER_MESSAGE = 50;
 /** Time until another attempt after an error, in milliseconds. */
 const RETRY_AFTER = 60_000;
 
-/** An application can use this file with an older library, which lacks the table. @param {ChatPort} chat @returns {Nickname[]} */
-export const allNicknames = (chat) => [...(chat.data.tables.nicknames?.values() ?? [])];
+/** @param {ChatPort} chat @returns {Nickname[]} */
+export const allNicknames = (chat) => [...chat.data.tables.nicknames.values()];
 
 /** Stores the nicknames that are newer than those of this device. @param {ChatPort} chat @param {readonly unknown[]} values */
 export async function takeNicknames({ data }, values) {
   const { nicknames } = data.tables;
-  if (!nicknames) return;
   /** @type {Map<string, Nickname>} */
   const newer = new Map();
   for (const each of values.map(readNickname))

@@ -303,7 +303,6 @@ export class OwnDevice {
    * @param {string} entry @param {{ spare?: string, spares?: boolean }} [fields] Further fields of the request.
    */
   async append(entry, fields) {
-    // Older nodes do not know the field.
     const spares = isSpare(readEntry(entry).device) || undefined;
     try {
       await this.#directory.call("POST /v1/devices", { entry, spares, ...fields });

@@ -34,8 +34,7 @@ export class Restores {
 
   /** Resolves when the keys fit the present log of the chat. */
   async follow() {
-    // An older library has no eras.
-    const { era = 0 } = this.#chat.data;
+    const { era } = this.#chat.data;
     if (this.#followed?.era !== era) {
       const done = this.#follow(era, !!this.#followed);
       this.#followed = { era, done };

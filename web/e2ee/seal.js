@@ -95,13 +95,7 @@ class Session {
   ) {
     const name = `${chat.name} ${user} seal`;
     const { store, sharedAs } = keyStoreOf(chat, user, name, given);
-    this.vault = new Vault(
-      store,
-      sharedAs,
-      changed,
-      // An application can use this file with an older library.
-      (source, failure) => chat.storageState?.report(source, failure),
-    );
+    this.vault = new Vault(store, sharedAs, changed, (source, failure) => chat.storageState.report(source, failure));
     this.conversations = new EncryptedConversations(this.vault, globalThis.document && name);
     this.marks = new Marks(chat, this.vault, this.conversations);
     /** @type {Directory} */
@@ -329,7 +323,7 @@ class Encryption {
         forgetUnsent(vault, body).catch((error) => console.warn("rookery: cannot delete the copy of a text:", error)),
       ),
       this.device.subscribe(({ state }) => {
-        if (state === "active") chat.leader?.repeatDeletions?.();
+        if (state === "active") chat.leader?.repeatDeletions();
       }),
     ];
   }
@@ -360,7 +354,7 @@ class Encryption {
     await session?.vault.erase();
   }
 
-  /** Whether the chat has deleted its data. Older libraries do not report this. */
+  /** Whether the chat has deleted its data. */
   async #isStoreEmpty() {
     const { store } = this.#chat.options;
     return store ? !(await store.read("self", { from: "session", to: "session" })).length : !this.#chat.remembered();
@@ -703,5 +697,12 @@ class Encryption {
   }
 }
 
-/** @param {Chat} chat @param {Store} [store] @param {seal.SealOptions} [options] @returns {seal.Encryption} */
-export const openSeal = (chat, store, options) => new Encryption(/** @type {Chat & ChatPort} */ (chat), store, options);
+/** @param {Chat} given @param {Store} [store] @param {seal.SealOptions} [options] @returns {seal.Encryption} */
+export function openSeal(given, store, options) {
+  const chat = /** @type {Chat & ChatPort} */ (given);
+  // A program can have its own copy of the library. Only from 0.7.0 on does it have this method.
+  if (typeof chat.privacyState?.load === "function") return new Encryption(chat, store, options);
+  // A program that ignores the error must not go on in clear text.
+  void chat.close();
+  throw new TypeError("this encryption needs the library `rookery` 0.7.0 or newer: update your copy of it");
+}

@@ -4,11 +4,10 @@
 
 /** Limit of the nodes for the users of a batch. */
 const USERS_MAX = 256;
-/** Refusals of a node without the call, and of one whose operator has lowered the size of requests. */
-const UNSUPPORTED = ["not_found", "too_large"];
 
 /**
- * Asks about users in batches. Returns the users who need a request of their own: the last two, or all at an older node.
+ * Asks about users in batches. Returns the users who need a request of their own: the last two, or all if the operator has
+ * lowered the size of requests.
  *
  * @param {readonly string[]} users
  * @param {(batch: string[]) => Promise<readonly string[]>} ask Handles one batch, and returns its users without a result.
@@ -18,7 +17,7 @@ export async function askInBatches(users, ask) {
   while (left.length > 2) {
     const batch = left.slice(0, USERS_MAX);
     const later = await ask(batch).catch((/** @type {Refusal} */ error) => {
-      if (!UNSUPPORTED.includes(error.code)) throw error;
+      if (error.code !== "too_large") throw error;
       return batch;
     });
     const again = batch.filter((user) => later.includes(user));

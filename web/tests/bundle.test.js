@@ -32,13 +32,8 @@ async function sourcesOf(names) {
   return sources.filter((path) => !ICU_LIBRARY.test(path)).join(" ");
 }
 
-test("the library is one module, and its sources are served for the pages of earlier releases", async () => {
-  const names = (await readdir(join(WEB, "client"), { recursive: true })).filter((name) =>
-    /^(?!tests|rookery).*\.js$/.test(name),
-  );
-  assert.ok(names.includes("seal.js"));
-  for (const name of names)
-    assert.equal(await read(`client/${name}`), await readFile(join(WEB, "client", name), "utf8"), name);
+test("the library is one module", async () => {
+  assert.deepEqual((await readdir(join(pages, "client"))).sort(), ["rookery.js", "rookery.js.map"]);
   const code = await read("client/rookery.js");
   assert.doesNotMatch(code, /\bimport\(/);
   const [, worker] = /new URL\("([^"]+)",import\.meta\.url\)/.exec(code);

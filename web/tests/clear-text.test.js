@@ -61,7 +61,7 @@ browserTest(
     for (const text of ["From before", "A secret"]) await assertAbsent(markOf(bob, text), text);
 
     // The browser loses the keys of bob, and the node hides those of ann.
-    await bob.goto(`${visit.url}/client/live.js`);
+    await bob.goto(`${visit.url}/client/rookery.js`);
     await bob.evaluate(
       (name) =>
         new Promise((resolve) => {

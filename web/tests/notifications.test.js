@@ -127,16 +127,6 @@ browserTest(
     await eve.talk(`u:${visit.user("bob")}`).send("My new number");
     assert.equal(await push(toEve), `Eve (@${visit.user("eve")}) | Message request`);
     assert.match(await push(toEve, 1, "signal"), /Message request$/);
-    // An older node has no requests.
-    const worker = await eventually(() => bob.context().serviceWorkers().at(-1));
-    await worker.evaluate(() => {
-      const real = fetch;
-      globalThis.fetch = async (url, options) =>
-        String(url).includes("/v1/strangers")
-          ? Response.json({ code: "not_found", retry: false }, { status: 404 })
-          : real(url, options);
-    });
-    assert.equal(await push(toEve), "Eve | My new number");
 
     // A tab starts while the worker decrypts, and reads all messages with keys that the worker has used before. Ann is offline, so
     // that she sends no message again.

@@ -30,7 +30,7 @@ export function openAccountPage(sheet) {
   const show = async () => {
     const [options, credentials] = await Promise.all([
       signInOptions(),
-      // An older node knows only passwords. Without a connection, the form reports that.
+      // Without a connection, the form for the password reports that.
       chat.call("GET /v1/passkeys", {}).catch(() => ({ password: true, passkeys: [], issuer: false, fresh_ms: 0 })),
     ]);
     const hasPasskeys = credentials.passkeys.length > 0;

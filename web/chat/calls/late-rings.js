@@ -21,7 +21,7 @@ export class LateRings {
 
   /** Whether a ring must be ignored. @param {string} conv @param {Pick<CallSignal, "call" | "at">} ring @param {number} now */
   isLate(conv, { call, at }, now) {
-    // Clients up to 0.5.0 send no time.
+    // The time is optional.
     const seemsLate = typeof at === "number" ? now - at > LATE_AFTER : now - this.#resumedAt < BURST;
     if (!seemsLate) return false;
     const known = this.#first.get(conv);

@@ -27,8 +27,8 @@ export function markCode(name, isSaved) {
 export async function takesBackups(chat) {
   try {
     return (await chat.call("GET /v1/backup", {})).enabled;
-  } catch (error) {
-    // An older node lacks this call. Without a connection, the answer is unknown.
-    return Object(error).code === "not_found" ? false : undefined;
+  } catch {
+    // Without a connection, the answer is unknown.
+    return undefined;
   }
 }

@@ -72,11 +72,8 @@ async function selectStrangers(nodes, token, users) {
   const strangers = [];
   for (let from = 0; from < users.length; from += STRANGERS_MAX) {
     const some = users.slice(from, from + STRANGERS_MAX).join();
-    const answer = await nodes.call("GET /v1/strangers", { users: some }, token).catch((error) => {
-      // Older nodes lack this call, and their cluster has no requests.
-      if (error.code !== "not_found") throw error;
-    });
-    strangers.push(...(answer?.users ?? []));
+    const answer = await nodes.call("GET /v1/strangers", { users: some }, token);
+    strangers.push(...answer.users);
   }
   return strangers;
 }

@@ -15,7 +15,6 @@ const REPLACED_WITHIN = 10_000;
 /** @param {Client} chat */
 export function serveWorker(chat) {
   navigator.serviceWorker?.addEventListener("message", ({ data, ports: [port] }) => {
-    // A worker of 0.6.0 or earlier sends no deadline.
     if (!data || (data.until ?? Infinity) < Date.now()) return;
     const isOwn = !!data.user && data.user === chat.me.value?.user;
     const done = () => port?.postMessage(true);

@@ -21,8 +21,6 @@ import { forgetInvite, inviteAddress, linkButtons, storedInvite, storeInvite } f
 /** Times for which a link can work, and the usual one. */
 const [DAYS, USUAL_DAYS] = [[1, 7, 30, 90], 30];
 const DAY = 86_400_000;
-/** Pause that nodes demand for a request of a higher level, in milliseconds. */
-const UPGRADE_PAUSE = 60_000;
 /** Number of members from which on an encrypted group can come near the limit of its devices. */
 const LARGE = 300;
 /** Shortest time between two loads, in milliseconds. Each join changes the group. */
@@ -30,20 +28,12 @@ const LOAD_EVERY = 1_000;
 
 /** Returns the ways into a group. @param {Chat} chat @param {GroupTalk} talk @returns {Promise<Links>} */
 export function loadLinks(chat, talk) {
-  return chat.call("GET /v1/groups/{group}/links", { group: talk.conv.slice(2) }).catch((error) => {
-    if (error.code !== "not_found") throw error;
-    // Older nodes lack this call.
-    return { link: talk.group.value.link ? {} : undefined, invitations: [] };
-  });
+  return chat.call("GET /v1/groups/{group}/links", { group: talk.conv.slice(2) });
 }
 
 /** Creates or replaces the link, and keeps its secret on this device. @param {Chat} chat @param {GroupTalk} talk @param {number} [days] */
 async function createLink(chat, talk, days) {
-  const link = await talk.link(true, { days }).catch((error) => {
-    // Below level 6, the cluster knows only links without an end. An outage asks for a shorter pause.
-    if (error.code !== "unavailable" || !(error.retryAfterMs >= UPGRADE_PAUSE)) throw error;
-    return talk.link(true);
-  });
+  const link = await talk.link(true, { days });
   storeInvite(chat, talk.conv, link?.secret);
 }
 

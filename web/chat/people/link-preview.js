@@ -14,7 +14,7 @@ export const causeOf = (error) => Object(error).fault?.reason;
 export async function loadPreview({ kind, secret }) {
   if (kind === "invite") return server.call("POST /v1/invitations/preview", { secret });
   const group = await server.call("POST /v1/groups/preview", { secret }).catch((error) => {
-    // An older node lacks this call. The attempt to join then tells whether the link works.
+    // After any other failure, the attempt to join tells whether the link works.
     if (/^(unknown|expired)$/.test(causeOf(error) ?? "")) throw error;
   });
   return { by: group?.by, groups: group ? [group] : [], createsAccounts: group?.creates_accounts };

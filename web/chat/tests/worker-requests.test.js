@@ -89,9 +89,9 @@ for (const action of ["decline", "read"]) {
   });
 }
 
-test("a tab serves a worker of 0.6.0, which sends no deadline, and the last button counts", async ({ mock }) => {
+test("the last button of a call counts", async ({ mock }) => {
   const tab = openTab(mock);
-  const decline = { action: "decline", user, conv };
+  const decline = { action: "decline", user, conv, until: Date.now() + 25_000 };
   const answer = { answer: { user, conv, until: Date.now() + 25_000 } };
   for (const requests of [[decline], [decline, answer], [answer, decline], []]) {
     for (const request of requests) tab.postMessage(request);

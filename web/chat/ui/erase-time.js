@@ -3,7 +3,7 @@
 
 /** Key of the stored hours. */
 const STORED = "erase-hours";
-/** Default of the setting. Nodes of 0.6.0 and earlier do not send their value. */
+/** Default of the setting. */
 const DEFAULT_HOURS = 48;
 
 let hours = DEFAULT_HOURS;

@@ -1,6 +1,6 @@
 // Copies: files that last as long as their messages. Nothing evicts them. Several messages can own one content.
 //
-// They have tables of their own, because a tab of 0.4.0 evicts the contents in the table `opened`.
+// They have tables of their own, because the contents in the table `opened` can be evicted.
 
 /** @import { Conv, Message, Store } from "../rookery.js" */
 /** @import { Host } from "./host.js" */
@@ -106,7 +106,7 @@ export class Copies {
     );
   }
 
-  /** Once a day, removes the copies without a message. A tab of 0.4.0 removes only the message. */
+  /** Once a day, removes the copies without a message. */
   async dropOrphans() {
     const [checkedAt = 0] = (await this.#store()?.read("checks", { from: "owners", to: "owners" })) ?? [];
     if (Math.abs(Date.now() - Number(checkedAt)) < DAY) return;
@@ -117,7 +117,7 @@ export class Copies {
         batch.map((owner) => (owner.mid ? this.#isStored(owner) : owner.at > Date.now() - UNSENT_FOR)),
       );
       // A chat that has ended reads nothing.
-      if (messages !== this.#host.messages || messages?.isClosed) return;
+      if (messages !== this.#host.messages || messages.isClosed) return;
       await this.#inTurn(() => this.#remove(batch.filter((_, i) => !areKept[i])));
     }
     await this.#store()?.write([{ table: "checks", key: "owners", row: Date.now() }]);
@@ -125,7 +125,7 @@ export class Copies {
 
   /** @param {{ conv?: Conv, mid?: string }} message */
   async #isStored({ conv, mid }) {
-    const row = conv && mid && (await this.#host.messages?.find(conv, mid));
+    const row = conv && mid && (await this.#host.messages.find(conv, mid));
     return !!row && !row.erased;
   }
 

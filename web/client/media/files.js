@@ -4,7 +4,7 @@
 import { live } from "../live.js";
 import { FROZEN, whileFrozen } from "../storage/freeze.js";
 import { indexedDbStore } from "../storage/indexed-db.js";
-import { isFull } from "../storage/quota.js";
+import { isFull } from "../storage/write-queue.js";
 import { timerDelay } from "../timer-delay.js";
 import { Copies } from "./copies.js";
 
@@ -31,7 +31,7 @@ const TAB_WAIT = 2_000;
 const KEPT_MAX = 2 ** 30;
 /** Part of the browser's space that opened files may take. */
 const SPACE_SHARE = 0.2;
-/** Tables with the contents of unsent messages. Tabs of 0.5.0 read only the first. */
+/** Tables with the contents of unsent messages. */
 const UNSENT_TABLES = ["written", "originals"];
 
 /** @type {Map<string, Files>} */
@@ -85,7 +85,7 @@ class Files {
       this.#channel = new BroadcastChannel(name);
       this.#channel.addEventListener("message", ({ data: { wanted, replaced, lacksSpace, isNew } }) => {
         const content = this.#written.get(wanted);
-        // A tab of 0.5.0 takes each answer with its `key`.
+        // Any version takes an answer with `key` for a content that it may upload.
         if (content) this.#channel?.postMessage({ [this.isOriginal(content) ? "originalOf" : "key"]: wanted, content });
         this.#written.delete(replaced);
         if (lacksSpace !== undefined) this.lacksSpace.set(lacksSpace);
@@ -101,7 +101,7 @@ class Files {
   /** Returns the database. Each write passes here, so that no failure goes unnoticed. @param {string} name @returns {Store} */
   #openStore(name) {
     /** @type {Store} */
-    const store = indexedDbStore(name, undefined, (failure) => this.#chat.storageState?.report(store, failure));
+    const store = indexedDbStore(name, undefined, (failure) => this.#chat.storageState.report(store, failure));
     /** @type {Store["write"]} */
     const write = (changes) =>
       store.write(changes).catch(async (error) => {
@@ -175,7 +175,7 @@ class Files {
    * Keeps the content of a message until it is uploaded, also when the page closes.
    *
    * @param {string} key @param {Blob} content
-   * @param {{ isOriginal?: boolean }} [options] An original is hidden from tabs of 0.5.0, which would upload it without a question.
+   * @param {{ isOriginal?: boolean }} [options] An original must be prepared before its upload.
    */
   put(key, content, { isOriginal } = {}) {
     if (isOriginal) this.#originals.add(content);
@@ -204,10 +204,10 @@ class Files {
     while (isFull((failure = await this.#write(table, key, { key, at: Date.now(), content })))) {
       await new Promise((resolve) => setTimeout(resolve, STORE_AGAIN));
       if (!isWanted()) break;
-      chat.storageState?.report(content, "full");
+      chat.storageState.report(content, "full");
     }
     if (!failure) this.#volatile.delete(content);
-    chat.storageState?.report(content);
+    chat.storageState.report(content);
   }
 
   /** @param {string} key @returns {Promise<Blob | undefined>} */
@@ -343,7 +343,7 @@ class Files {
   async #use(id, content, message, isNew = false) {
     const [old] = await this.#read("used", id);
     // The user can delete a message while its file loads.
-    if (message && this.#chat.messages?.deletions.has(message)) return;
+    if (message && this.#chat.messages.deletions.has(message)) return;
     const source = message?.mid && { conv: message.conv, mid: message.mid, until: message.expiresAt };
     const used = { table: "used", key: id, row: { ...old, ...source, id, at: Date.now(), size: content.size } };
     await this.#store?.write(isNew ? [used, { table: "opened", key: id, row: { content } }] : [used]).catch(() => {
@@ -385,17 +385,12 @@ class Files {
     await this.#dropOrphans();
   }
 
-  /** Name of `forgetMessages` in an open page of 0.4.0. @param {readonly (string | undefined)[]} mids */
-  forgetErased(mids) {
-    return this.forgetMessages(mids);
-  }
-
   /** Deletes the files of erased messages that an earlier release has left. */
   async #findErased() {
     const erased = [];
     for (const { conv, mid } of /** @type {OpenedFile[]} */ (await this.#read("used"))) {
       if (!conv || !mid) continue;
-      const row = await this.#chat.messages?.find(conv, mid).catch(() => {
+      const row = await this.#chat.messages.find(conv, mid).catch(() => {
         // The next page repeats this check.
       });
       if (row?.erased) erased.push(mid);

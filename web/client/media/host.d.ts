@@ -13,19 +13,15 @@ export interface Host extends OutboxHost {
   readonly nodes: Nodes;
   readonly signedIn: Promise<void>;
   readonly session?: {
-    get(why: "start"): Promise<string>;
-    /** Missing in an open page of an earlier release, which can load these files. */
-    withToken?<T>(act: (token: string) => Promise<T>): Promise<T>;
+    withToken<T>(act: (token: string) => Promise<T>): Promise<T>;
   };
   readonly tables: Data["tables"];
-  /** Missing in an open page of an earlier release, which can load these files. */
-  readonly messages?: Pick<MessageReader, "find" | "deletions" | "isClosed">;
-  /** Missing in an open page of 0.2.0. */
-  readonly storageState?: StorageState;
+  readonly messages: Pick<MessageReader, "find" | "deletions" | "isClosed">;
+  readonly storageState: StorageState;
   talk(conv: Conv): Sender;
 }
 
-export interface Sender {
+interface Sender {
   readonly chat: Host;
   post(draft: Draft, more?: object): Promise<Message>;
 }

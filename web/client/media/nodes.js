@@ -42,8 +42,6 @@ export class Node {
   /**
    * Makes a request. Rejects with a {@link Refusal} unless the answer is good.
    *
-   * The name must stay: an open page of version 0.2 can combine its loaded modules with those of an upgraded node.
-   *
    * @param {string} method
    * @param {string} path
    * @param {{ headers?: Record<string, string>, body?: Uint8Array, signal?: AbortSignal, cache?: RequestCache }} [options]
@@ -120,8 +118,7 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
       throw new Refusal({ code: "unauthenticated", reasonCode: "session_ended", message: "the session has ended" });
     const { urls } = chat.nodes;
     const url = urls[nodes.turn % urls.length];
-    // An open page from before 0.4.0 lacks this method.
-    const silence = chat.nodes.signalOf?.(url);
+    const silence = chat.nodes.signalOf(url);
     const { signal: socket } = nodes.socket;
     const ended = AbortSignal.any([socket, silence ?? []].flat());
     /** @type {Node | undefined} */
@@ -135,7 +132,7 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
     };
     try {
       const { session } = chat;
-      return await (session?.withToken ? session.withToken(attempt) : attempt(await session?.get("start")));
+      return await (session ? session.withToken(attempt) : attempt(undefined));
     } catch (error) {
       if (signal?.aborted || !(error instanceof Refusal)) throw error;
       if (socket.aborted && error.retry && !error.retryAfterMs) {

@@ -1,8 +1,7 @@
 // Open: the decrypted content of a file.
 
 import { Refusal } from "../http.js";
-import { fileOf } from "../model/file.js";
-import { statedSize } from "../model/stated-size.js";
+import { fileOf, statedSize } from "../model/file.js";
 import { blobUrl, safeTypeOf } from "./blob-url.js";
 import { unpack } from "./compression.js";
 import { filesOf } from "./files.js";

@@ -3,7 +3,6 @@
 import { Refusal } from "../http.js";
 import { newCid } from "../model/draft.js";
 import { fileOf, toBase64url } from "../model/file.js";
-import { ensurePreparingLeader } from "../outbox/originals.js";
 import { canProveUnsent, move, showProgress } from "../outbox/rows.js";
 import { stageOf } from "../outbox/stages.js";
 import { pack } from "./compression.js";
@@ -18,7 +17,7 @@ import { renamed, visualTypeOf } from "./visual-type.js";
 /** @import { Chat, CompressVideo, Conv, Draft, FileOptions, MediaFile, Message } from "../rookery.js" */
 /** @import { Event } from "../outbox/stages.js" */
 /** @import { OutboxRow } from "../storage/data.js" */
-/** @import { Host, Sender } from "./host.js" */
+/** @import { Host } from "./host.js" */
 /** @import { Place } from "./upload-queue.js" */
 
 /** Interval in which the progress is shown, in milliseconds. */
@@ -73,9 +72,6 @@ function describe(content, { caption, type, name, voice, quality = "standard", w
   };
 }
 
-/** For an open page of 0.5.0 or before. @param {Sender} talk @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
-export const sendFile = async (talk, file, options) => talk.post(...(await draftOfFile(talk.chat, file, options)));
-
 /**
  * Keeps the content of a file. Returns its message, and the fields of its row in the outbox.
  *
@@ -93,10 +89,7 @@ export async function draftOfFile(chat, file, options = {}) {
   if (isNew && !voice && quality !== "original" && info.type.startsWith("video/") && chat.options.compressVideo)
     info.compress = quality ?? "standard";
   const isOriginal = isNew && !!askFirst && !voice && !!visualTypeOf(info);
-  if (isOriginal) {
-    Object.assign(info, { prepare: quality ?? "standard", consents: [] });
-    await ensurePreparingLeader(chat);
-  }
+  if (isOriginal) Object.assign(info, { prepare: quality ?? "standard", consents: [] });
   const body = JSON.stringify(isNew ? info : { ...info, text: caption ?? info.text });
   const cid = newCid();
   if (isNew) filesOf(chat).put(cid, file, { isOriginal });
@@ -183,7 +176,7 @@ const isNeeded = ({ tables }, key) =>
 
 /** Returns the description of a new file, once the nodes have it. @param {Host} chat @param {OutboxRow} row @param {Work} options */
 async function complete(chat, { kind, body = "", client, key, cid }, options) {
-  // A tab of 0.5.0 gives this stage to forwarded texts, too.
+  // Version 0.5.0 has stored forwarded texts in this stage, too.
   if (client?.forwarded && kind !== "media") return;
   /** @type {Written} */
   const info = JSON.parse(body);
@@ -208,14 +201,9 @@ async function storeWritten(chat, key, written, work) {
   const files = filesOf(chat);
   const kept = await readInOrder(chat, key);
   const { prepare: quality, compress, result, attempts = 0, consents, ...plain } = written;
-  // An open page of 0.5.0 or before can have loaded its own `files.js`, which reads no originals.
-  const readsOriginals = !!files.isOriginal;
-  if (!kept) {
-    // With the mark, the dispatcher would take this refusal for that of a tab of 0.5.0.
-    if (consents && readsOriginals) await onChange({ ...written, consents: undefined });
+  if (!kept)
     throw new Refusal({ code: "gone", reasonCode: "file_lost", message: "the file is not on this device any more" });
-  }
-  const isOriginal = readsOriginals && files.isOriginal(kept);
+  const isOriginal = files.isOriginal(kept);
   // The original is still there if the page closed before the new content was stored.
   if (result ? result === (await fingerprint(kept)) : !isOriginal && !quality && !compress)
     return store(chat, kept, plain, { signal, place, onProgress });
@@ -326,8 +314,7 @@ const current = new Map();
  */
 async function store(chat, content, info, options) {
   const file = await uploadOnce(chat, content, info, options);
-  // An open page from before 0.5.0 can have loaded its own `files.js`, which keeps no copies.
-  await filesOf(chat).keepCopy?.(file.id ?? "", content);
+  await filesOf(chat).keepCopy(file.id ?? "", content);
   return file;
 }
 

@@ -6,7 +6,7 @@
 import { endOf } from "../model/row.js";
 import { removalOf } from "../outbox/rows.js";
 import { stageOf } from "../outbox/stages.js";
-import { isFull } from "../storage/quota.js";
+import { isFull } from "../storage/write-queue.js";
 import { timerDelay } from "../timer-delay.js";
 import { addExpiries, expiriesIn, expiryRemoval, firstExpiries, indexAllExpiries } from "./expiry-index.js";
 

@@ -38,7 +38,7 @@ export type Input =
   /** The nodes have described a group. Without `roles`, this device can have missed its changes. */
   | { type: "roles"; conv: Conv; roles?: Summary["roles"] }
   | EraEnd
-  /** Derives the summary again. With `mid` or `isCut`, after a deletion or a message that an older tab has written. */
+  /** Derives the summary again. With `mid` or `isCut`, after a deletion. */
   | { type: "refresh"; conv: Conv; mid?: string; isCut?: boolean };
 
 /** Messages of the nodes' history. With `from`, the nodes have no others from this number on, and before `to`. */

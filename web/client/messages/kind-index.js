@@ -1,5 +1,5 @@
 // Kind index: the keys of stored calls, pins, changes of groups, files and links, so that finding them reads no whole history.
-// An entry has no content. Its row can be gone, because an older version of the library does not know the index.
+// An entry has no content. Its row can be gone.
 
 import { PIN, attachmentOf, isEdit } from "../model/row.js";
 import { KEYS, LAST, readPages, readRows } from "./tables.js";
@@ -41,9 +41,6 @@ const markOf = (name) => ({ table: INDEX, key: ["", name], row: true });
 
 /** Rows with which an empty store begins. */
 export const EMPTY_INDEX = [...new Set(ALL.map(([, { mark }]) => mark))].map(markOf);
-
-/** Has the files and links indexed again at their next use: 0.4.0 does not index them. */
-export const OUTDATED_FILES = { table: INDEX, key: markOf("files").key };
 
 /** Returns the changes of the index that belong to a change of a row. @param {Change} change @returns {Change[]} */
 export function indexChanges({ table, key, row }) {

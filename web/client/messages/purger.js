@@ -97,7 +97,7 @@ export class Purger {
     const signal = this.#signal;
     const { conv, mid } = purge;
     const { last } = this.#messages.summary(conv);
-    // A tab of 0.4.0 leaves the summary to this one. Its last message can be there alone.
+    // Version 0.4.0 has stored the last message in the summary alone.
     if (last && this.#messages.deletions.has(last)) await this.#forgetCopies([last]);
     // The summary needs the rows, but the first pass must not wait for its write: it makes room in a full store.
     await new Promise((resolve, reject) => {

@@ -4,10 +4,9 @@
 // the summary that is derived from them, and the caller's own rows.
 
 import { expiryChanges } from "./expiry-index.js";
-import { OUTDATED_FILES, indexChanges } from "./kind-index.js";
+import { indexChanges } from "./kind-index.js";
 import { deriveLast } from "./last-message.js";
 import { Lookups } from "./lookups.js";
-import { erasuresIn } from "./older-tabs.js";
 import { MessageReader } from "./reader.js";
 import { isEqual } from "./row-changes.js";
 import { Update } from "./update.js";
@@ -49,7 +48,7 @@ export class MessageStore extends MessageReader {
     const { data } = this;
     /** @type {Set<Conv>} */
     const convs = new Set(data.locks ? this.#update(inputs, new Lookups(data)).conversations.keys() : []);
-    // An attempt fails if another tab takes its lock, or if a tab of 0.4.0 writes meanwhile.
+    // An attempt fails if another tab takes its lock.
     while (data.store && !data.isClosed && !signal?.aborted) {
       const end = new AbortController();
       const abort = () => end.abort();
@@ -66,16 +65,8 @@ export class MessageStore extends MessageReader {
     }
   }
 
-  /**
-   * Returns the changes of another tab without summaries that are older than those in memory.
-   *
-   * @param {Change[]} changes @param {boolean} isOlder Whether they are from a tab of 0.4.0.
-   */
-  receive(changes, isOlder) {
-    const erasures = isOlder ? erasuresIn(changes) : [];
-    if (erasures.length) this.ingest(erasures).catch((error) => console.warn("rookery: cannot store erasures:", error));
-    if (isOlder && changes.some(({ table }) => table === "messages" || table === "notes"))
-      void this.data.commit([OUTDATED_FILES]);
+  /** Returns the changes of another tab without summaries that are older than those in memory. @param {Change[]} changes */
+  receive(changes) {
     const { revisions } = this.data.tables;
     const steps = new Map(
       changes.flatMap(({ table, key, row }) =>
@@ -156,7 +147,6 @@ export class MessageStore extends MessageReader {
       const [entry] = /** @type {unknown[][]} */ ((await store?.read(table, { from: conv, to: conv })) ?? []);
       return !isEqual(entry?.[1], tables[table].get(conv));
     };
-    // A tab of 0.4.0 counts no revisions.
     const isMissed = async (/** @type {Conv} */ conv) =>
       !isClosed &&
       !own.has(conv) &&

@@ -448,7 +448,7 @@ export class Update {
     if (row.from === this.#me || !isContent(row) || row.n === 0) return;
     const { summary, weights, replies } = this.#conversation(row.conv);
     const isRepeated = isSameEra(row, this.#data) && this.#stored.isRepetition(row);
-    // A tab of 0.6.0 or before moves a row to the present era, and leaves it carried.
+    // A stored row of the present era can still be carried.
     if (isRepeated) weighCarried(summary, { era: this.#data.era - 1, seq: row.seq }, "none");
     // Without a list, `pastUnread` includes the repeated messages.
     const isCounted = !this.deletions.has(row) && !(isRepeated && !hasCarriedList(summary));

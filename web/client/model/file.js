@@ -16,6 +16,9 @@ export function fileOf({ kind, body }) {
   return "size" in file && "key" in file && "type" in file ? /** @type {MediaFile} */ (file) : undefined;
 }
 
+/** Returns the size that the sender states for the content. Without `unpacked`, a packed file can be larger. @param {MediaFile} file */
+export const statedSize = ({ size, pack, unpacked = 0 }) => (pack ? Math.max(size, unpacked) : size);
+
 /** @param {Uint8Array} bytes */
 export function toBase64url(bytes) {
   let text = "";

@@ -73,24 +73,24 @@ export const emptySummary = (conv) => ({
 /** Returns the number of unread messages. @param {Summary} summary */
 export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.length + pastUnread;
 
-/** Returns `owedRead`, or 0. A tab of 0.6.0 or before keeps that field at the end of an era. @param {Summary} summary */
+/** Returns `owedRead`, or 0. The stored field can be from an earlier era. @param {Summary} summary */
 export const owedReadOf = ({ owedRead = 0, readUpTo }) => Math.min(owedRead, readUpTo);
 
 /** Whether the present era has begun with a list of the unread messages. Releases up to 0.6.0 make none. @param {Summary} summary */
 export const hasCarriedList = ({ carried, past }) => !!carried && !past?.[carried.into];
 
-/** Returns the unread messages of earlier eras. A tab of 0.6.0 or before clears only `pastUnread`. @param {Summary} summary */
+/** Returns the unread messages of earlier eras. The stored list counts only with `pastUnread`. @param {Summary} summary */
 export const carriedOf = (summary) =>
   (summary.pastUnread && hasCarriedList(summary) && summary.carried?.messages) || [];
 
-/** Whether an unread message concerns the user. A tab of 0.4.0 changes only `recent`. @param {Summary} summary */
+/** Whether an unread message concerns the user. @param {Summary} summary */
 export const isMentioned = (summary) =>
   summary.mentions?.some((seq) => summary.recent.includes(seq)) ||
   carriedOf(summary).some(({ isMention }) => isMention);
 
 /** Returns the `seq` of the messages that concern the user and have not been on the screen, ascending. @param {Summary} summary */
 export const unseenOf = ({ skipped = [], mentions = [], seen = [], readUpTo }) => [
-  // A tab of 0.6.0 or before keeps `skipped` at the end of an era.
+  // Higher numbers are from an earlier era.
   ...skipped.filter((seq) => seq <= readUpTo),
   ...mentions.filter((seq) => seq > readUpTo && !seen.includes(seq)),
 ];

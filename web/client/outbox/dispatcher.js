@@ -9,7 +9,6 @@ import { isChange } from "../model/row.js";
 import { covers, isWithdrawalChange, withdrawalsIn } from "../model/withdrawal.js";
 import { Eraser } from "./eraser.js";
 import { keepsItsPlace, waitsForFiles } from "./order.js";
-import { isWronglyLost } from "./originals.js";
 import { Queues } from "./queues.js";
 import { sendReport } from "./read-reports.js";
 import { move, moveAll, removalOf } from "./rows.js";
@@ -199,12 +198,6 @@ export class Dispatcher {
     return isNowhere;
   }
 
-  /** Withdraws a message for a tab of 0.5.0, unless it may have been sent. @param {string} cid */
-  async withdrawUnsent(cid) {
-    const row = this.#rows.get(cid);
-    return !!row && this.#unsent.has(cid) && withdraw(this.#data, row, { isNowhere: true, signal: this.#signal });
-  }
-
   // Passes
 
   /** Plans a pass. Many changes share one. */
@@ -278,7 +271,7 @@ export class Dispatcher {
       if (row && withdrawals.some((each) => covers(each, row))) {
         withdrawn.add(cid);
         void withdraw(this.#data, row, { signal: this.#signal });
-      } else if (row && isWronglyLost(row)) void this.#move(cid, { is: "found" });
+      }
       // The user sees no row from which to send a change again.
       else if (row?.refusal && isChange(row)) this.#drop(row);
       else if (!row && !withdrawn.has(cid)) for (const each of records) each.delete(cid);

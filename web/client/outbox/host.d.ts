@@ -3,21 +3,20 @@
 import type { ChatOptions, Conv, Link, Live } from "../rookery.js";
 import type { Fault } from "../http.js";
 import type { MessageStore } from "../messages/store.js";
-import type { Change, Data, OutboxRow } from "../storage/data.js";
+import type { Change, Data } from "../storage/data.js";
 
-/** Part of the chat that every release has. An open page of an earlier release can load `rows.js`. */
 export interface Host {
   readonly data: Data;
   readonly options: ChatOptions;
   readonly link: Live<Link>;
-  readonly leader?: { submit(row: OutboxRow): unknown };
+  readonly leader?: { submit(): unknown };
   share(notice: { changes?: Change[]; undone?: { conv: Conv; fault: Fault } }): void;
 }
 
 export interface TabHost extends Host {
   readonly messages: MessageStore;
   readonly requests: { has(conv: Conv): boolean };
-  readonly tabs?: { claimFromOlder?(): Promise<void>; claimFromUnable(): unknown };
+  readonly tabs?: { claimFromUnable(): unknown };
   emit(event: string, ...given: unknown[]): void;
   requestFromLeader(request: [op: string, d: unknown], wait: number): Promise<any>;
   requestWithRetry(op: "erase", d: { conv: Conv; mid: string }): Promise<unknown>;

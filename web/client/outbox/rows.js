@@ -32,17 +32,17 @@ export const findRow = ({ tables }, conv, key) =>
   [...tables.outbox.values()].find((row) => row.conv === conv && keyOf(row) === key);
 
 /**
- * Whether a row can record that it has not been sent. Without encryption, the end of that record would cost a write of its own,
- * which a tab of 0.5.0 leaves out. So only a message that has to wait gets one, in a store that no tab shares.
+ * Whether a row can record that it has not been sent. Without encryption, the end of that record would cost a write of its own.
+ * So only a message that has to wait gets one, in a store that no tab shares.
  *
  * @param {Host} chat
  */
 export const canProveUnsent = ({ options, link }) => !!options.seal || (!!options.store && link.value.state !== "live");
 
-/** Stores changes, and then lets the tab with the socket send a row. @param {Host} chat @param {OutboxRow} row @param {Change[]} changes @param {AbortSignal} [signal] */
-async function store(chat, row, changes, signal) {
+/** Stores changes, and then lets the tab with the socket send. @param {Host} chat @param {Change[]} changes @param {AbortSignal} [signal] */
+async function store(chat, changes, signal) {
   await chat.data.commit(changes, signal);
-  chat.leader?.submit(row);
+  chat.leader?.submit();
 }
 
 /**
@@ -54,14 +54,14 @@ async function store(chat, row, changes, signal) {
  */
 export function add(chat, written, { isRepeatable, more = [] } = {}) {
   const row = !isRepeatable && canProveUnsent(chat) ? { ...written, sealed: null } : written;
-  return store(chat, row, [...more, { ...changeOf(row), isNew: !isRepeatable || isUnsent(row) }]);
+  return store(chat, [...more, { ...changeOf(row), isNew: !isRepeatable || isUnsent(row) }]);
 }
 
 /** Stores the stage that follows an event, unless the row is gone. @param {Host} chat @param {string} cid @param {Event} event @param {AbortSignal} [signal] */
 export async function move(chat, cid, event, signal) {
   const old = chat.data.tables.outbox.get(cid);
   const row = old && advance(old, event);
-  if (row && row !== old && !signal?.aborted) await store(chat, row, [changeOf(row)], signal);
+  if (row && row !== old && !signal?.aborted) await store(chat, [changeOf(row)], signal);
 }
 
 /** The same for all rows, in one write. @param {Host} chat @param {Event} event @param {AbortSignal} [signal] */
@@ -87,7 +87,7 @@ export async function retry(chat, old, { unencrypted, confirmed } = {}) {
   if (!old.refusal) return;
   const isProven = canProveUnsent(chat);
   const row = advance(old, { is: "retried", cid: newCid(), at: Date.now(), isProven, unencrypted, confirmed });
-  await store(chat, row, [removalOf(old), { ...changeOf(row), isNew: isUnsent(old) }]);
+  await store(chat, [removalOf(old), { ...changeOf(row), isNew: isUnsent(old) }]);
 }
 
 /** Sends refused deletions again, for example after the approval of this device. @param {Host} chat */
@@ -107,5 +107,5 @@ export function reportOf(data, conv, seq) {
 /** Adds a read report to the outbox. @param {Host} chat @param {Conv} conv @param {number} seq @param {Change[]} [more] */
 export function reportRead(chat, conv, seq, more = []) {
   const row = reportOf(chat.data, conv, seq);
-  return store(chat, row, [...more, changeOf(row)]);
+  return store(chat, [...more, changeOf(row)]);
 }

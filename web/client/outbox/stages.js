@@ -3,8 +3,8 @@
 //   uploading ──► waiting ──► maybe-sent ──► accepted
 //       └────────────┴────────────┴────────► refused ──► sent again with another `cid`
 //
-// Tabs of earlier releases read and write the same rows, so the stage has no field of its own. `sealed: null` says that no
-// socket has had the message. Every release replaces that value when it stores the encrypted form, before the first frame.
+// The stage has no field of its own. `sealed: null` says that no socket has had the message, and the encrypted form replaces
+// that value before the first frame.
 
 import { withoutContentFields } from "../model/content-fields.js";
 import { isSilent, isUnencrypted } from "../model/row.js";
@@ -23,7 +23,6 @@ import { isSilent, isUnencrypted } from "../model/row.js";
  *   | { is: "reviewed" }
  *   | { is: "accepted", mid: string, seq: number, at: number, era: number }
  *   | { is: "refused", fault: Fault }
- *   | { is: "found" }
  *   | { is: "retried", cid: string, at: number, isProven: boolean, unencrypted?: boolean, confirmed?: boolean }} Event
  */
 
@@ -37,7 +36,6 @@ const COUNTS_IN = {
   reviewed: ["maybe-sent"],
   accepted: ["waiting", "maybe-sent"],
   refused: ["uploading", "waiting", "maybe-sent"],
-  found: ["refused"],
   retried: ["refused"],
 };
 
@@ -78,9 +76,6 @@ export function advance(row, event) {
       return { ...row, mid: event.mid, seq: event.seq, at: event.at, era: event.era };
     case "refused":
       return { ...row, refusal: event.fault };
-    case "found":
-      // No socket has had a message whose file is not uploaded, so it keeps its `cid` and its place.
-      return row.progress === undefined ? row : { ...row, refusal: undefined };
     case "retried":
       return retried(row, event);
   }

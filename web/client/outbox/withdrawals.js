@@ -1,7 +1,7 @@
 // Withdrawals: the deletion of an unsent message, in any tab.
 //
-// Promises: one write removes the row and records its `cid`. The record outranks each late write of that row, so no tab of this
-// release sends the message afterwards. `eraser.js` erases it if a node has it nevertheless.
+// Promises: one write removes the row and records its `cid`. The record outranks each late write of that row, so no tab
+// sends the message afterwards. `eraser.js` erases it if a node has it nevertheless.
 
 import { withdrawalKey, withdrawalsIn } from "../model/withdrawal.js";
 import { changeOf, findRow, removalOf } from "./rows.js";
@@ -64,7 +64,7 @@ export function remindLeader(chat) {
   if (open) void askLeader(chat, open.cid);
 }
 
-/** Only the tab with the socket knows whether a message has left. A frozen one, or one of 0.5.0, loses the socket. @param {TabHost} chat @param {string} cid */
+/** Only the tab with the socket knows whether a message has left. A frozen one loses the socket. @param {TabHost} chat @param {string} cid */
 async function askLeader(chat, cid) {
   const answer = await chat.requestFromLeader(["withdrawn", { cid }], ANSWER_WAIT).catch(() => {
     // The next line handles a missing answer.

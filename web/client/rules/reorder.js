@@ -14,7 +14,7 @@ const ACK_EVERY = 64;
 /** Maximum number of events kept behind a gap. Others are dropped and requested again. */
 const HELD_MAX = 1_024;
 
-/** @param {number} n @param {string} epoch @param {number} [mark] Missing from older nodes. @returns {Position} */
+/** @param {number} n @param {string} epoch @param {number} [mark] @returns {Position} */
 export const positionOf = (n, epoch, mark) => ({ n, epoch, ...(mark !== undefined && { mark }) });
 
 /** Returns each event once, in the order of `n`. Acknowledges only stored events. */

@@ -59,7 +59,7 @@ export async function beginEra(host, { n, epoch, head }, signal) {
     ...holeChanges(data, { after, upTo: n, era: data.era + 1, unloaded }),
     ...(n > (data.position?.n ?? n) ? [{ table: "self", key: UNBROKEN_LOG }] : []),
     endedEpochChange(data),
-    { table: "self", key: "log", row: { era: data.era + 1, head, repeatedUpTo: head } },
+    { table: "self", key: "log", row: { era: data.era + 1, head } },
     { table: "self", key: "position", row: { n, epoch } },
   ];
   await messages.ingest([...numbered.map((row) => lastInputOf(row, data)), ...ends], { signal, more });

@@ -80,7 +80,7 @@ export async function locateHoles(host, signal) {
 function trimmedIn(host, { after, upTo, unloaded }) {
   return host.call("GET /v1/trimmed", { after: unloaded ? 0 : after }).catch((error) => {
     if (error.retry || error.code === "unauthenticated") throw error;
-    // Older nodes keep no record, so any conversation can have lost messages.
+    // Without the nodes' record, any conversation can have lost messages.
     return { n: upTo, since: upTo, conversations: [] };
   });
 }

@@ -134,8 +134,8 @@ export class Data {
   }
 
   /**
-   * Era of the present log, and its newest event when this device began to follow it. Both `head` and `repeatedUpTo` begin with
-   * that number. `head` can become 0 once the event is stored. Releases up to 0.6.0 write no `repeatedUpTo`.
+   * Era of the present log, and its newest event when this device began to follow it. Version 0.7.0 has stored that number as
+   * `repeatedUpTo`, and has set `head` to 0 after that event.
    *
    * @returns {{ era: number, head: number, repeatedUpTo?: number }}
    */

@@ -2,7 +2,6 @@
 // therefore neither acknowledges a message nor uses a key that is not stored.
 
 import { FROZEN, whileFrozen } from "./freeze.js";
-import { isFull } from "./quota.js";
 
 /** @import { Store } from "../rookery.js" */
 /** @typedef {Parameters<Store["write"]>[0]} Rows */
@@ -10,6 +9,12 @@ import { isFull } from "./quota.js";
 
 /** Pause before a failed write is repeated, in milliseconds. */
 const REPEAT_AFTER = 1_000;
+
+/** Causes of a failed write. On a full disk, Chromium reports a `DataError` for a file, and for a large row. */
+const FULL = /quota|full|space|failed to write blobs(?! \(invalid)/i;
+
+/** Whether a write has failed for lack of space. Only IndexedDB has a name for this cause. @param {unknown} error */
+export const isFull = (error) => FULL.test(`${Object(error).name} ${Object(error).message}`);
 
 export class WriteQueue {
   #store;

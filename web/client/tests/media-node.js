@@ -110,7 +110,7 @@ export const chatOf = (...urls) =>
       options: {},
       ready: Promise.resolve(),
       nodes: new Nodes(urls),
-      session: { get: async () => "token" },
+      session: { withToken: (act) => act("token") },
       tables: { outbox: new Map() },
       link: live({ state: "live" }),
     })

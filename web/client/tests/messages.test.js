@@ -2,14 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "../../tests/support/eventually.js";
 import { live } from "../live.js";
 import { project } from "../model/projection.js";
 import { isBefore } from "../model/row.js";
 import { unreadOf } from "../model/summary.js";
 import { memoryStore, openChat } from "../rookery.js";
-import { close, open } from "../seal.js";
-import { Data } from "../storage/data.js";
+import { open } from "../seal.js";
 import { until } from "./cluster.js";
 import { storedMessages } from "./stored-messages.js";
 
@@ -145,27 +143,6 @@ test("no field of a received message takes its content past the encryption", asy
 test("a message disappears when its time is over", () => {
   const message = project(row({ ttl_s: 5, at: Date.now() - 6_000 }), [], context);
   assert.deepEqual([message.erased, message.body], [true, ""]);
-});
-
-test("for a page of 0.5.0, messages are encrypted once and in their order, whatever the order of the calls", async () => {
-  const data = new Data(memoryStore());
-  await data.commit(
-    ["a", "broken", "b"].map((cid) => ({ table: "outbox", key: cid, row: row({ cid, body: cid, mid: undefined }) })),
-  );
-  const closed = [];
-  const seal = {
-    async close(_, { body }) {
-      if (body === "broken") throw new Error("no key");
-      return { kind: "sealed", body: `${closed.push(body)}` };
-    },
-  };
-  const submitted = new Set();
-  const leader = { submit: ({ sealed, refusal }) => void submitted.add(sealed?.body ?? refusal?.code) };
-  const chat = { options: { seal }, data, leader };
-  for (const cid of ["b", "a", "a", "broken"]) close(chat, cid, leader);
-  await eventually(() => submitted.size === 3);
-  assert.deepEqual(closed, ["a", "b"]);
-  assert.deepEqual([...submitted], ["1", "unavailable", "2"]);
 });
 
 test("a story leaves no trace in the conversation, and other erased messages do", async () => {

@@ -1,4 +1,4 @@
-// Tests of the package: its size, the module for older pages, and the types of the protocol.
+// Tests of the package: its size, and the types of the protocol.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -14,23 +14,6 @@ test("the library has not grown by accident", async () => {
   assert.ok(chat <= 72 * 1_024, `openChat has ${chat} bytes`);
   const connection = await sizeOf("connection.js");
   assert.ok(connection <= 10 * 1_024, `openConnection has ${connection} bytes`);
-});
-
-test("an open page of version 0.2 can load its actions, change a setting and block a user", async (t) => {
-  const { block, settings } = await import("../actions.js");
-  const requestWithRetry = t.mock.fn(async () => ({ last_seen: "nobody" }));
-  const loadBlocked = t.mock.fn();
-  /** @type {any} */
-  const oldChat = { requestWithRetry, people: { loadBlocked } };
-
-  assert.deepEqual(await settings(oldChat, { lastSeen: "nobody" }), { lastSeen: "nobody" });
-  await block(oldChat, "eve");
-  const requests = requestWithRetry.mock.calls.map((call) => call.arguments);
-  assert.deepEqual(requests, [
-    ["settings", { last_seen: "nobody" }],
-    ["block", { user: "eve" }],
-  ]);
-  assert.equal(loadBlocked.mock.callCount(), 1);
 });
 
 test("the types are those of the node", { skip }, async () => {

@@ -153,8 +153,7 @@ export class AnswerReader {
   async #isGone(message) {
     const conv = /** @type {Conv | undefined} */ (message.origin?.conv);
     const mid = (isSilent(message) && message.e?.r) || message.mid;
-    // The library of 0.5.0 lacks this method.
-    return !!conv && !!(await messagesOf(this.#chat).isGone?.(conv, mid));
+    return !!conv && messagesOf(this.#chat).isGone(conv, mid);
   }
 
   /**
@@ -193,7 +192,7 @@ export class AnswerReader {
     const { conv, mid, target } = wanted;
     const messages = messagesOf(this.#chat);
     const { last } = messages.summary(conv);
-    // Older libraries keep the last message of a new device in the list alone.
+    // Earlier releases have stored the last message of a new device in the list alone.
     const stored = (await messages.findAny({ conv, mid, reply_to: target })) ?? (last?.mid === mid ? last : undefined);
     const content = await this.content({ ...wanted, ...stored });
     const isAboutErased = async () =>

@@ -31,13 +31,12 @@ export class PresenceGuard {
 
   /** Waits for the present settings. The user can have changed them on another device while this one was offline. */
   async loadSettings() {
-    // Older libraries lack this method.
-    await this.#chat.privacyState?.load?.();
+    await this.#chat.privacyState.load();
   }
 
   /** Whether the user has blocked another one. @param {string} user */
   isBlocked(user) {
-    return !!this.#chat.data.blocked?.includes(user);
+    return this.#chat.data.blocked.includes(user);
   }
 
   /**

@@ -49,8 +49,7 @@ export class ReaderWatch {
         })),
       listed: () => this.schedule(),
     });
-    // An application can use this file with an older library.
-    this.#endStorageWatch = parts.chat.storageState?.state.subscribe((state) => {
+    this.#endStorageWatch = parts.chat.storageState.state.subscribe((state) => {
       const wasStalled = this.#isStalled;
       this.#isStalled = state !== "ok";
       if (wasStalled && !this.#isStalled) this.connected();
@@ -74,7 +73,7 @@ export class ReaderWatch {
 
   stop() {
     this.#absences.stop();
-    this.#endStorageWatch?.();
+    this.#endStorageWatch();
     clearTimeout(this.#timer);
   }
 

@@ -207,11 +207,7 @@ export class Spares {
     if (!own) return;
     this.#attempt = { last: own.chain.at(-1), at: Date.now() };
     /** @type {Served} */
-    const served = await this.#directory.call("GET /v1/spares", {}).catch((error) => {
-      // An older node lacks this call.
-      if (error.code === "not_found" || error.code === "bad_request") return { enabled: false, spares: [] };
-      throw error;
-    });
+    const served = await this.#directory.call("GET /v1/spares", {});
     const spares = await this.#vault.locked(async () => {
       const before = await this.#row();
       /** @type {Map<string, Checked>} */

@@ -76,7 +76,7 @@ test("without a media service, the sender learns the reason", async (t) => {
   assert.equal(node.messages.length, 2);
 });
 
-test("the keys of a large group are collected while an older node limits the requests", async (t) => {
+test("the keys of a large group are collected while a node refuses batches and limits the requests", async (t) => {
   const { node, ann } = await setUp(t);
   node.batchSize = 0;
   let left = 3;

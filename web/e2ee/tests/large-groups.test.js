@@ -84,7 +84,7 @@ test("a batch brings new keys, and a forged entry after known ones costs only it
   assert.deepEqual(state().newKeys, ["dan"]);
 });
 
-for (const [name, batchSize] of Object.entries({ "answers a part of each batch": 1, "has no batches": 0 })) {
+for (const [name, batchSize] of Object.entries({ "answers a part of each batch": 1, "refuses batches": 0 })) {
   test(`a node that ${name} gives out one package of each device`, async (t) => {
     const { node, ann, bob } = await setUp(t);
     node.batchSize = batchSize;

@@ -7,7 +7,14 @@ import { skip, start, until } from "../../client/tests/cluster.js";
 import { RELEASES } from "../../tests/upgrades/recordings.js";
 import { lacks } from "../../tests/upgrades/released-sources.js";
 import { releasedLibrary } from "../../tests/walk/library.js";
+import { openSeal } from "../seal.js";
 import { Device } from "./backup/devices.js";
+
+test("a library before 0.7.0 is refused, and its chat is closed", ({ mock }) => {
+  const chat = { privacyState: {}, close: mock.fn() };
+  assert.throws(() => openSeal(chat), /0\.7\.0 or newer/);
+  assert.equal(chat.close.mock.callCount(), 1);
+});
 
 const { commit } = RELEASES.at(-1);
 

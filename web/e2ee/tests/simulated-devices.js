@@ -56,7 +56,7 @@ export class Node {
   now = () => Date.now();
   /** Whether the cluster has the level for long-lived key packages. */
   takesLong = true;
-  /** Most users that an answer to a batch has. 0 for an older node, which lacks these calls. */
+  /** Most users that an answer to a batch has. With 0, each batch is too large. */
   batchSize = 256;
   /** Calls that have arrived. @type {string[]} */
   calls = [];
@@ -96,6 +96,7 @@ export class Node {
     const [, name = "", part] = /^\w+ \/v1\/(?:users|groups|devices)\/([^/]+)(\/.+)?$/.exec(call) ?? [];
     if (call === "POST /v1/messages") return this.send(user, given);
     if (call === "POST /v1/chains" || call === "POST /v1/keys") return this.#batch(call, given, me);
+    if (call === "GET /v1/spares") return { enabled: false, spares: [] };
     if (call === "GET /v1/devices")
       return {
         devices: [...this.devices]
@@ -134,7 +135,7 @@ export class Node {
 
   /** @param {string} call @param {{ users: string[], known?: string[] }} given @param {string} me @returns {object} */
   #batch(call, { users, known }, me) {
-    if (!this.batchSize) return { code: "not_found" };
+    if (!this.batchSize) return { code: "too_large" };
     const [now, later] = [users.slice(0, this.batchSize), users.slice(this.batchSize)];
     if (call === "POST /v1/keys") {
       const taken = now.map((user) => ({ user, ...this.#answer(`POST /v1/users/${user}/keys`, {}, me) }));
@@ -243,7 +244,7 @@ export class Device {
       history: { fetch: async () => ({ rows: [], more: false }) },
       ready: Promise.resolve(),
       nodes,
-      session: { get: async () => `${user}/${device}` },
+      session: { withToken: (act) => act(`${user}/${device}`) },
       on: (/** @type {string} */ event, /** @type {(value: any) => unknown} */ listener) => {
         this.listeners[event] = listener;
         return () => {};
