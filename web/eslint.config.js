@@ -76,7 +76,7 @@ const LAYERS = [
   ["deletion-actions.js", "addressed-messages.js", "edit-drafts.js", "answered-authors.js", "unseen-messages.js"],
   ["message-actions.js", "presses.js", "seal.js", "sign-in.js", "erasure.js", "group-readers.js"],
   ["views/", "media/"],
-  ["sources/"],
+  ["sources/", "migrations/"],
   ["messages/"],
   ["outbox/"],
   ["storage/", "rules/", "dial/"],

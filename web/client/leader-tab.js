@@ -9,9 +9,9 @@ import { Refusal, offline } from "./http.js";
 import { loadFiles, loadSend } from "./media/loaders.js";
 import { completeStates } from "./message-actions.js";
 import { ExpiryKeeper } from "./messages/expiry-keeper.js";
-import { migrate } from "./messages/migration.js";
 import { touchedBy } from "./messages/notices.js";
 import { Purger } from "./messages/purger.js";
+import { migrate } from "./migrations/migration.js";
 import { canAddress } from "./model/addressees.js";
 import { attachmentOf, isSilent } from "./model/row.js";
 import { Dispatcher } from "./outbox/dispatcher.js";
@@ -430,9 +430,8 @@ export class Leader {
       ...confirmedReports(this.#chat, this.#wire),
       ...(this.#chat.options.stream ? streamChanges(data, arrived, older) : []),
     ];
-    if (this.#isLost) return changes;
-    if (n) changes.push({ table: "self", key: "position", row: positionOf(n, epoch, mark) });
-    return [...changes, ...this.#expiries.changesAt(n ?? data.position?.n)];
+    if (n && !this.#isLost) changes.push({ table: "self", key: "position", row: positionOf(n, epoch, mark) });
+    return changes;
   }
 
   /** All missed events are stored. */

@@ -34,7 +34,10 @@ export function expiryChanges({ table, row }) {
 }
 
 /** Returns the entries that some changes add. @param {readonly Change[]} changes @returns {Expiry[]} */
-export const expiriesIn = (changes) => changes.flatMap(expiryChanges).flatMap(({ row }) => row ?? []);
+export const expiriesIn = (changes) =>
+  changes
+    .flatMap((change) => (change.table === INDEX ? change : expiryChanges(change)))
+    .flatMap(({ row }) => row ?? []);
 
 /** Returns the earliest entries, also those of writes that have not ended. @param {Storage} data @param {number} limit */
 export async function firstExpiries(data, limit) {
@@ -46,16 +49,8 @@ export async function firstExpiries(data, limit) {
   return all.sort((a, b) => a.end - b.end).slice(0, limit);
 }
 
-/** Stores entries without a notice to other tabs. @param {Storage} data @param {readonly Expiry[]} expiries */
-export async function addExpiries(data, expiries) {
-  const changes = expiries.map((row) => ({ table: INDEX, key: keyOf(row), row }));
-  if (changes.length && !data.isClosed) await data.store?.write(changes);
-}
-
-/** Indexes all stored messages. @param {Storage} data @param {AbortSignal} signal */
-export async function indexAllExpiries(data, signal) {
-  for await (const rows of readPages(data, "messages", { from: "", to: LAST, limit: PAGE })) {
-    signal.throwIfAborted();
-    await addExpiries(data, rows.filter(({ erased }) => !erased).flatMap(expiryOf));
-  }
+/** Returns the changes that index all stored messages, page by page. @param {Storage} data */
+export async function* readAllExpiries(data) {
+  for await (const rows of readPages(data, "messages", { from: "", to: LAST, limit: PAGE }))
+    yield rows.flatMap((row) => (row.erased ? [] : expiryChanges({ table: "messages", row })));
 }

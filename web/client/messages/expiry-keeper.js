@@ -6,17 +6,14 @@
 import { endOf } from "../model/row.js";
 import { removalOf } from "../outbox/rows.js";
 import { stageOf } from "../outbox/stages.js";
-import { isFull } from "../storage/write-queue.js";
 import { timerDelay } from "../timer-delay.js";
-import { addExpiries, expiriesIn, expiryRemoval, firstExpiries, indexAllExpiries } from "./expiry-index.js";
+import { expiriesIn, expiryRemoval, firstExpiries } from "./expiry-index.js";
 
 /** @import { Change } from "../storage/data.js" */
 /** @import { Input } from "./inputs.js" */
 /** @import { MessageStore } from "./store.js" */
 /** @import { Storage } from "./tables.js" */
 
-/** Key in the table `self` of the position up to which the index is complete. Releases up to 0.6.0 move only the position. */
-const INDEXED_UP_TO = "expiriesUpTo";
 /** Number of messages in one write. */
 const PAGE = 200;
 /** Time in which the nodes' event usually does the work, and in which more ends collect. All times are in milliseconds. */
@@ -28,9 +25,6 @@ export class ExpiryKeeper {
   #messages;
   #data;
   #signal;
-  /** Whether the index has all stored messages. */
-  #isIndexed;
-  #isIndexing = false;
   /** Returns the cluster's time. Missing while there is no connection. @type {(() => number) | undefined} */
   #clock;
   /** Whether the present connection has delivered all missed events. */
@@ -45,7 +39,6 @@ export class ExpiryKeeper {
     this.#messages = messages;
     this.#data = data;
     this.#signal = signal;
-    this.#isIndexed = data.tables.self.get(INDEXED_UP_TO) === data.position?.n;
   }
 
   /** @param {(() => number) | undefined} clock Of the new connection. */
@@ -67,21 +60,7 @@ export class ExpiryKeeper {
 
   /** Follows the writes of all tabs. @param {Change[]} changes */
   changed(changes) {
-    const added = expiriesIn(changes);
-    if (!added.length) return;
-    const plan = () => this.#plan(added.reduce((first, { end }) => Math.min(first, end), Infinity) + DELAY);
-    if (this.#data.unstored.has(changes)) return plan();
-    // The other tab can be of a release without the index.
-    addExpiries(this.#data, added).then(plan, (error) => {
-      this.#isIndexed = false;
-      this.#fail(error);
-    });
-  }
-
-  /** Returns the changes that are stored with a position of the log. @param {number | undefined} n @returns {Change[]} */
-  changesAt(n) {
-    const row = this.#isIndexed ? n : undefined;
-    return row === this.#data.tables.self.get(INDEXED_UP_TO) ? [] : [{ table: "self", key: INDEXED_UP_TO, row }];
+    this.#plan(expiriesIn(changes).reduce((first, { end }) => Math.min(first, end), Infinity) + DELAY);
   }
 
   /** @param {number} at Time of the cluster. */
@@ -97,7 +76,6 @@ export class ExpiryKeeper {
     clearTimeout(this.#timer);
     this.#dueAt = Infinity;
     if (!this.#isLive) return Promise.resolve();
-    this.#completeIndex().catch((error) => this.#fail(error));
     return new Promise((resolve) => {
       this.#eraseDue(resolve)
         .catch((error) => this.#fail(error))
@@ -108,8 +86,7 @@ export class ExpiryKeeper {
   /** @param {unknown} error */
   #fail(error) {
     if (this.#signal.aborted) return;
-    // A full store is no fault, and the next run repeats the write.
-    if (!isFull(error)) console.warn("rookery: cannot erase disappearing messages:", error);
+    console.warn("rookery: cannot erase disappearing messages:", error);
     if (this.#clock) this.#plan(this.#clock() + RETRY_AFTER);
   }
 
@@ -134,16 +111,5 @@ export class ExpiryKeeper {
     };
     if (inputs.length && !(await this.#messages.ingest(inputs, { signal: this.#signal, more }))) return;
     this.#plan(due.length === PAGE ? now : (first[due.length]?.end ?? Infinity) + DELAY);
-  }
-
-  /** Indexes what earlier releases have stored. */
-  async #completeIndex() {
-    if (this.#isIndexed || this.#isIndexing) return;
-    this.#isIndexing = true;
-    await indexAllExpiries(this.#data, this.#signal).finally(() => (this.#isIndexing = false));
-    this.#signal.throwIfAborted();
-    this.#isIndexed = true;
-    this.#plan(0);
-    await this.#data.commit(this.changesAt(this.#data.position?.n), this.#signal);
   }
 }

@@ -53,7 +53,7 @@ export class Data {
    * - `replies`: `mid` of the message that the draft of a conversation answers. Under `quote CONV`: group and `mid` of a private reply.
    * - `edits`: begun edit of each conversation.
    * - `calls`: records of calls.
-   * - `self`: `session`, `position`, `log`, `holes`, `expiriesUpTo`, `settings`, `blocked`, `allKnown`, `clockAhead`, `streamAfter`, `deletionHints`, the drafts of stories, the marks of migrations,
+   * - `self`: `session`, `position`, `log`, `holes`, `settings`, `blocked`, `allKnown`, `clockAhead`, `streamAfter`, `deletionHints`, the drafts of stories, the marks of migrations,
    *   and the records of `model/withdrawal.js`.
    * - `talks`, `floors`, `revisions`, `deleted`, `cuts`, `purges`: see `messages/tables.js`.
    *
