@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use encoding_rs::{Encoding, UTF_8};
-use pulldown_cmark::{Event, Parser};
+use html5gum::{DefaultEmitter, StartTag, Token, Tokenizer};
 
 /// Maximum lengths in characters.
 const TITLE_MAX: usize = 150;
 const DESCRIPTION_MAX: usize = 300;
-const VALUE_MAX: usize = 4_096;
+const LINK_MAX: usize = 4_096;
 
 /// Statements of a page about itself.
 #[derive(Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ impl Metadata {
     pub(super) fn of(html: &[u8], content_type: &str) -> Option<Self> {
         let encoding = encoding_in(content_type).or_else(|| declared_encoding(html));
         let (html, ..) = encoding.unwrap_or(UTF_8).decode(html);
-        let values = values(&html);
+        let values = values(html.as_bytes());
         let first = |names: [&str; 3], max: usize| {
             names.into_iter().find_map(|name| plain_text(values.get(name)?, max))
         };
@@ -34,58 +34,51 @@ impl Metadata {
                 ["og:description", "twitter:description", "description"],
                 DESCRIPTION_MAX,
             ),
-            picture: first(["og:image:secure_url", "og:image", "twitter:image"], VALUE_MAX),
+            picture: first(["og:image:secure_url", "og:image", "twitter:image"], LINK_MAX),
         })
     }
 
     /// Returns whether the start of a page has all tags that a preview prefers.
     pub(super) fn is_complete(html: &[u8]) -> bool {
-        let html = String::from_utf8_lossy(html);
-        let values = values(&html);
-        // A value at the cut may lack its end.
-        let is_whole = |name: &&str| values.get(*name).is_some_and(|value| !html.ends_with(value));
-        ["og:title", "og:description", "og:image"].iter().all(is_whole)
+        let values = values(html);
+        ["og:title", "og:description", "og:image"].iter().all(|name| values.contains_key(*name))
     }
 }
 
 /// Returns the encoding that a media type names.
-fn encoding_in(mut content_type: &str) -> Option<&'static Encoding> {
-    take_until(&mut content_type, "charset=");
-    Encoding::for_label(content_type.split(';').next()?.trim_matches(['"', '\'', ' ']).as_bytes())
+fn encoding_in(content_type: &str) -> Option<&'static Encoding> {
+    let content_type = content_type.to_ascii_lowercase();
+    let label = content_type.split_once("charset=")?.1.split(';').next()?;
+    Encoding::for_label(label.trim_matches(['"', '\'', ' ']).as_bytes())
 }
 
 /// Returns the encoding that a `meta` tag names.
 fn declared_encoding(html: &[u8]) -> Option<&'static Encoding> {
-    let html = String::from_utf8_lossy(html);
-    let values = values(&html);
+    let values = values(html);
     let named = values.get("charset").and_then(|label| Encoding::for_label(label.as_bytes()));
     // A tag that is readable as ASCII cannot be in UTF-16.
     named.or_else(|| encoding_in(values.get("content-type")?)).map(Encoding::output_encoding)
 }
 
 /// Returns the first content of each name of `meta` tags, the `charset`, and the title.
-fn values(mut html: &str) -> BTreeMap<String, &str> {
-    let mut values = BTreeMap::new();
-    while let Some((_, tag)) = html.split_once('<') {
-        html = tag;
-        if html.starts_with("!--") {
-            take_until(&mut html, "-->");
-            continue;
-        }
-        let name = take_while(&mut html, |c| c.is_ascii_alphanumeric()).to_ascii_lowercase();
-        let attributes = take_attributes(&mut html);
-        match name.as_str() {
-            "script" | "style" | "svg" => _ = take_until(&mut html, &format!("</{name}")),
-            "title" => _ = values.entry(name).or_insert(take_until(&mut html, "</title")),
-            "meta" => {
-                if let Some(label) = attributes.get("charset") {
-                    values.entry("charset".to_owned()).or_insert(*label);
+fn values(html: &[u8]) -> BTreeMap<String, String> {
+    let mut emitter = DefaultEmitter::default();
+    // The content of a script or a title has no tags.
+    emitter.naively_switch_states(true);
+    let (mut values, mut text, mut is_in_svg) = (BTreeMap::new(), Vec::new(), false);
+    for token in Tokenizer::new_with_emitter(html, emitter).flatten() {
+        match token {
+            Token::StartTag(tag) => {
+                text.clear();
+                is_in_svg |= *tag.name == b"svg" && !tag.self_closing;
+                for (name, value) in statements(&tag) {
+                    values.entry(name).or_insert(value);
                 }
-                let key =
-                    ["property", "name", "http-equiv"].iter().find_map(|it| attributes.get(*it));
-                if let Some((key, content)) = key.zip(attributes.get("content")) {
-                    values.entry(key.to_ascii_lowercase()).or_insert(*content);
-                }
+            }
+            Token::String(part) => text.extend_from_slice(&part),
+            Token::EndTag(tag) if *tag.name == b"svg" => is_in_svg = false,
+            Token::EndTag(tag) if *tag.name == b"title" && !is_in_svg => {
+                values.entry("title".into()).or_insert(String::from_utf8_lossy(&text).into());
             }
             _ => {}
         }
@@ -93,61 +86,21 @@ fn values(mut html: &str) -> BTreeMap<String, &str> {
     values
 }
 
-/// Reads up to the end of a tag.
-fn take_attributes<'a>(html: &mut &'a str) -> BTreeMap<String, &'a str> {
-    let mut attributes = BTreeMap::new();
-    loop {
-        take_while(html, |c| c.is_whitespace() || c == '/' || c == '=');
-        let name = take_while(html, |c| !c.is_whitespace() && c != '=' && c != '>');
-        if name.is_empty() {
-            take_until(html, ">");
-            return attributes;
-        }
-        let Some(value) = html.trim_start().strip_prefix('=') else { continue };
-        *html = value.trim_start();
-        let value = match html.split_at_checked(1) {
-            Some((quote @ ("\"" | "'"), rest)) => {
-                *html = rest;
-                take_until(html, quote)
-            }
-            _ => take_while(html, |c| !c.is_whitespace() && c != '>'),
-        };
-        attributes.insert(name.to_ascii_lowercase(), value);
-    }
-}
-
-fn take_while<'a>(html: &mut &'a str, belongs: impl Fn(char) -> bool) -> &'a str {
-    let (taken, rest) = html.split_at(html.find(|c| !belongs(c)).unwrap_or(html.len()));
-    *html = rest;
-    taken
-}
-
-/// Returns the text before `end`, which is ASCII in any case. Without `end`, skips all text.
-fn take_until<'a>(html: &mut &'a str, end: &str) -> &'a str {
-    let all = *html;
-    let at =
-        all.as_bytes().windows(end.len()).position(|it| it.eq_ignore_ascii_case(end.as_bytes()));
-    let (taken, rest) = at.map_or(("", ""), |at| (&all[..at], &all[at + end.len()..]));
-    *html = rest;
-    taken
+/// Returns the names and values that a `meta` tag states.
+fn statements(tag: &StartTag<()>) -> impl Iterator<Item = (String, String)> {
+    let attribute = |name: &str| {
+        let value = tag.attributes.get(name.as_bytes()).filter(|_| *tag.name == b"meta")?;
+        Some(String::from_utf8_lossy(value).into_owned())
+    };
+    let charset = attribute("charset").map(|label| ("charset".to_owned(), label));
+    let name = ["property", "name", "http-equiv"].into_iter().find_map(attribute);
+    charset.into_iter().chain(name.map(|name| name.to_ascii_lowercase()).zip(attribute("content")))
 }
 
 /// Returns a value as one line of at most `max` characters. `None` if it is empty or unreadable.
 fn plain_text(value: &str, max: usize) -> Option<String> {
-    // Markdown has the character references of HTML. All of its other syntax is escaped.
-    let mut markdown = String::from("x ");
-    for character in value.chars().take(VALUE_MAX) {
-        if character.is_ascii_punctuation() && !"&#;".contains(character) {
-            markdown.push('\\');
-        }
-        markdown.push(if character.is_control() { ' ' } else { character });
-    }
-    let texts = Parser::new(&markdown).filter_map(|event| match event {
-        Event::Text(text) => Some(text.into_string()),
-        _ => None,
-    });
-    let text = texts.collect::<String>().replace(char::is_control, " ");
-    let words: Vec<&str> = text.split_whitespace().skip(1).collect();
+    let words = value.split(|c: char| c.is_whitespace() || c.is_control());
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).take(max).collect();
     let line: String = words.join(" ").chars().take(max).collect();
     (!line.is_empty() && !line.contains(char::REPLACEMENT_CHARACTER)).then_some(line)
 }
@@ -165,12 +118,21 @@ mod tests {
             ("<title>a</title><meta content='b > \"c\"' property = og:title />", "b > \"c\""),
             ("<meta name=\"og:title\" content=\" \"><title>AT&T <3</title>", "AT&T <3"),
             ("<!-- <title>a</title> --><script>'<title>b'</script><title>c</title>", "c"),
+            ("<svg><title>icon</title></svg><svg/><title>a <b>&nbsp;c</title>", "a <b> c"),
         ] {
             assert_eq!(Metadata::of(html.as_bytes(), "").unwrap().title, title);
         }
         for html in [&b"<p>a"[..], b"<title>cut", b"<title>\xcf\xf0</title>"] {
             assert_eq!(Metadata::of(html, ""), None);
         }
+    }
+
+    #[test]
+    fn a_page_is_complete_only_after_the_end_of_its_last_tag() {
+        let tags = ["title", "description", "image"];
+        let html = tags.map(|name| format!("<meta property=og:{name} content='a'>")).concat();
+        let is_complete = |end: &usize| Metadata::is_complete(&html.as_bytes()[..*end]);
+        assert_eq!((0..=html.len()).find(is_complete), Some(html.len()));
     }
 
     #[test]
