@@ -3,6 +3,7 @@
 import { Nodes } from "../client/http.js";
 import { live } from "../client/live.js";
 import { MessageStore } from "../client/messages/store.js";
+import { StorageState } from "../client/storage/availability.js";
 import { Data } from "../client/storage/data.js";
 import { indexedDbStore } from "../client/storage/indexed-db.js";
 import { openSeal } from "../e2ee/seal.js";
@@ -44,7 +45,9 @@ Object.assign(self, {
         messages: new MessageStore(data, { user }),
         ready: Promise.resolve(),
         nodes,
-        session: { get: async () => token },
+        session: { withToken: (/** @type {(token: string) => unknown} */ act) => act(token) },
+        storageState: new StorageState({ post() {} }),
+        privacyState: { load: async () => {} },
         on: () => () => {},
         talk: () => ({ changes: 0 }),
         call: (/** @type {any} */ call, /** @type {any} */ given) => nodes.call(call, given, token),

@@ -244,7 +244,7 @@ export class Device {
       history: { fetch: async () => ({ rows: [], more: false }) },
       ready: Promise.resolve(),
       nodes,
-      session: { withToken: (act) => act(`${user}/${device}`) },
+      session: { withToken: (/** @type {(token: string) => unknown} */ act) => act(`${user}/${device}`) },
       on: (/** @type {string} */ event, /** @type {(value: any) => unknown} */ listener) => {
         this.listeners[event] = listener;
         return () => {};
