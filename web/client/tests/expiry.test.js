@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { ExpiryKeeper } from "../messages/expiry-keeper.js";
 import { Purger } from "../messages/purger.js";
+import { migrate } from "../migrations/migration.js";
 import { placeOf, timeText } from "../model/row.js";
 import { storedMessages } from "./stored-messages.js";
 
@@ -81,35 +82,20 @@ test("a sent message ends in the outbox if its event has expired, and an unsent 
   assert.deepEqual([...data.tables.outbox.keys()], ["unsent"]);
 });
 
-test("messages of earlier releases end, and only their writes make a start read the history", async (t) => {
-  const { data, pass, connect, texts } = device(t);
-  const old = Array.from({ length: 450 }, (_, i) => rowOf(i + 2, { ttl_s: 60 }));
-  await data.store.write([rowOf(1), ...old].map(changeOf));
+test("the messages that 0.6.0 has stored end after their migration, which reads the history once", async (t) => {
+  const { data, messages, receive, signal, pass, connect, texts } = device(t);
+  await receive(rowOf(1));
+  await data.store.write(Array.from({ length: 450 }, (_, i) => changeOf(rowOf(i + 2, { ttl_s: 60 }))));
   await data.commit([positionAt(500)]);
   await pass(DAY);
   const keeper = await connect();
+  const commit = t.mock.method(data, "commit").mock;
+  await migrate(messages, data, signal);
+  for (const { arguments: given } of commit.calls) keeper.changed(given[0]);
+  for (let i = 0; i < 4; i++) await pass(0);
   assert.deepEqual(await texts(), ["1"]);
 
-  // Another tab of such a release loads a page of the history.
-  const changes = [changeOf(rowOf(460, { ttl_s: 60 }))];
-  await data.store.write(changes);
-  keeper.changed(changes);
-  await settle();
-  await pass(0);
-  assert.deepEqual(await texts(), ["1"]);
-
-  await data.commit([positionAt(501), ...keeper.changesAt(501)]);
-  keeper.disconnected();
-  const read = t.mock.method(data.store, "read");
-  (await connect()).disconnected();
-  assert.deepEqual(
-    read.mock.calls.map(({ arguments: [table] }) => table),
-    ["expiries"],
-  );
-
-  // Such a tab has had the socket.
-  await data.store.write([changeOf(rowOf(502, { ttl_s: 60 }))]);
-  await data.commit([positionAt(502)]);
-  await connect();
-  assert.deepEqual(await texts(), ["1"]);
+  const read = t.mock.method(data.store, "read").mock;
+  await migrate(messages, data, signal);
+  assert.equal(read.callCount(), 0);
 });

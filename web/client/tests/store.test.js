@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
-import { firstExpiries } from "../messages/expiry-index.js";
 import { migrate } from "../migrations/migration.js";
 import { placeOf, timeText } from "../model/row.js";
 import { emptySummary, isMentioned, unreadOf } from "../model/summary.js";
@@ -66,18 +65,6 @@ test("the last message that 0.4.0 had only in its list is stored, and gets its e
   ]);
   await migrate(messages, data, new AbortController().signal);
   assert.deepEqual([(await messages.find(conv, last.mid)).body, messages.summary(conv).last.body], ["1", "edited"]);
-});
-
-test("the disappearing messages that 0.6.0 has stored are indexed once", async () => {
-  const { data, messages, receive } = storedMessages();
-  await receive(rowOf(1));
-  const indexedAfterMigration = async (row) => {
-    await data.store.write([changeOf(row)]);
-    await migrate(messages, data, new AbortController().signal);
-    return (await firstExpiries(data, 9)).map(({ end }) => end);
-  };
-  assert.deepEqual(await indexedAfterMigration(rowOf(2, { ttl_s: 5 })), [7_000]);
-  assert.deepEqual(await indexedAfterMigration(rowOf(3, { ttl_s: 5 })), [7_000]);
 });
 
 const mention = { client: { mentions: ["ann"] } };
