@@ -11,8 +11,8 @@ import { reportOf, shrink, walk } from "./walk.js";
 const BUGS = {
   "open view differs": {
     file: "client/chat.js",
-    from: "forOlderTabs(changes)",
-    to: "changes.filter(({ row }) => !row?.erased)",
+    from: "written: id, changes",
+    to: "written: id, changes: changes.filter(({ row }) => !row?.erased)",
     steps: stepsFrom("send", "openTab", "look", "erase").map((step) => ({ ...step, tab: Number(step.id === 2) })),
   },
   "erased text stored": {
