@@ -18,7 +18,7 @@ import { openSeal } from "../seal.js";
 async function tab(context, url, login) {
   const page = await context.newPage();
   // Any file of the same origin does.
-  await page.goto(`${url}/client/live.js`);
+  await page.goto(`${url}/client/rookery.js`);
   await page.evaluate(async ([given, library, encryption]) => {
     const [{ openChat }, { openSeal: start }] = await Promise.all([import(library), import(encryption)]);
     /** @type {any} */

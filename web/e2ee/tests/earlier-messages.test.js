@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { storedMessages } from "../../client/tests/stored-messages.js";
 import { eventually } from "../../tests/support/eventually.js";
 import { accept, chainRows } from "../device-directory.js";
 import { allAudiences, takeAudiences } from "../earlier-messages/audiences.js";
@@ -93,8 +94,11 @@ test("a story is passed on only until it ends or is erased, and never as a body"
   const story = (mid, at) => ({ mid, at, conv: "u:bob", from: "bob", body: "secret", ttl_s: 60 });
   const stories = [story("running", 50_000), story("erased", 50_000), story("over", 0)];
   const shown = [];
+  const { data, messages } = storedMessages();
+  await data.store.write(stories.map((row, index) => ({ table: "stories", key: `${index}`, row })));
   const chat = {
-    data: { tables: { talks: new Map() }, store: { read: (table) => (table === "stories" ? stories : []) } },
+    data,
+    messages,
     call: async (_, { mid }) => ({ erased: mid === "erased" }),
     share: (notice) => shown.push(notice.story.mid),
   };
