@@ -183,7 +183,7 @@ browserTest(
     assert.equal(await push(group, 20), ofTab, "the tab has already told of these messages");
     await lake.send("Nor this one");
     assert.equal(await push(group, 20), "Lake | 8 new messages", "the node counts, and not the push");
-    assert.equal(await push(toEve), "Eve | New message");
+    assert.match(await push(toEve), /Message request$/);
 
     await bob.goto(visit.url);
     await ready(bob);
