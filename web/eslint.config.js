@@ -55,26 +55,47 @@ const folderOrder = ROWS.flatMap((row, index) =>
   }),
 );
 
-/** Files and folders of `client/`, from top to bottom. A module imports only from its own folder and from lower rows. */
+/** Files and folders of `client/`, from top to bottom. A module imports only from lower rows, and from its folder if that is listed whole. */
 const LAYERS = [
   ["rookery.js", "internal.js", "encryption-port.js"],
   ["chat.js"],
-  ["lifecycle.js", "leader-tab.js", "talks.js"],
+  ["account/lifecycle.js", "leader/leader-tab.js", "conversations/talks.js"],
   [
-    "groups.js",
-    "tabs.js",
-    "account.js",
-    "people.js",
-    "privacy.js",
-    "message-requests.js",
-    "timer-keeper.js",
-    "role-keeper.js",
+    "conversations/groups.js",
+    "tabs/tabs.js",
+    "account/account.js",
+    "people/people.js",
+    "people/privacy.js",
+    "people/message-requests.js",
+    "leader/timer-keeper.js",
+    "leader/role-keeper.js",
   ],
-  ["socket-claim.js"],
-  ["file-keeper.js", "erase-requests.js", "repeater.js", "attention.js"],
-  ["talk.js", "connection.js", "archive.js", "queries.js", "report.js", "search.js", "message-port.js"],
-  ["deletion-actions.js", "addressed-messages.js", "edit-drafts.js", "answered-authors.js", "unseen-messages.js"],
-  ["message-actions.js", "presses.js", "seal.js", "sign-in.js", "erasure.js", "group-readers.js"],
+  ["tabs/socket-claim.js"],
+  ["leader/file-keeper.js", "leader/erase-requests.js", "leader/repeater.js", "tabs/attention.js"],
+  [
+    "conversations/talk.js",
+    "network/connection.js",
+    "search/archive.js",
+    "search/queries.js",
+    "people/report.js",
+    "search/search.js",
+    "message-port.js",
+  ],
+  [
+    "conversations/deletion-actions.js",
+    "leader/addressed-messages.js",
+    "leader/edit-drafts.js",
+    "conversations/answered-authors.js",
+    "conversations/unseen-messages.js",
+  ],
+  [
+    "conversations/message-actions.js",
+    "conversations/presses.js",
+    "seal.js",
+    "account/sign-in.js",
+    "account/erasure.js",
+    "conversations/group-readers.js",
+  ],
   ["views/", "media/"],
   ["sources/", "migrations/"],
   ["messages/"],
@@ -82,8 +103,8 @@ const LAYERS = [
   ["storage/", "rules/", "dial/"],
   ["model/"],
   ["live.js"],
-  ["http.js"],
-  ["answers.js", "timer-delay.js"],
+  ["network/http.js"],
+  ["network/answers.js", "timer-delay.js"],
 ];
 
 /** Plugin with one rule: no import of the library runs upward, and no folder names a type above it. @type {import("eslint").ESLint.Plugin} */
@@ -91,7 +112,10 @@ const layers = {
   rules: {
     downward: {
       create(/** @type {import("eslint").Rule.RuleContext} */ context) {
-        const partOf = (/** @type {string} */ path) => relative(CLIENT, path).replace(/[\\/].*/, "/");
+        const partOf = (/** @type {string} */ path) => {
+          const file = relative(CLIENT, path).replaceAll("\\", "/");
+          return LAYERS.flat().includes(file) ? file : file.replace(/\/.*/, "/");
+        };
         const rowOf = (/** @type {string} */ part) => LAYERS.findIndex((row) => row.includes(part));
         const own = partOf(context.filename);
         /** @param {string} source @param {any} loc */

@@ -1,13 +1,13 @@
 // Chat: the object that an application uses. Holds the session, and connects its parts.
 
-import * as account from "./account.js";
-import { Attention } from "./attention.js";
-import { createGroup, joinGroup } from "./groups.js";
-import { Nodes, Refusal, offline } from "./http.js";
-import { Leader } from "./leader-tab.js";
-import { Lifecycle, endOf } from "./lifecycle.js";
+import * as account from "./account/account.js";
+import { Attention } from "./tabs/attention.js";
+import { createGroup, joinGroup } from "./conversations/groups.js";
+import { Nodes, Refusal, offline } from "./network/http.js";
+import { Leader } from "./leader/leader-tab.js";
+import { Lifecycle, endOf } from "./account/lifecycle.js";
 import { live, register } from "./live.js";
-import { Requests } from "./message-requests.js";
+import { Requests } from "./people/message-requests.js";
 import { MessageStore } from "./messages/store.js";
 import { UNSENT, isSilent } from "./model/row.js";
 import { add } from "./outbox/rows.js";
@@ -18,23 +18,23 @@ import {
   withdrawalOf,
   withoutOutdatedRows,
 } from "./outbox/withdrawals.js";
-import { People } from "./people.js";
-import { Privacy } from "./privacy.js";
-import { search } from "./search.js";
+import { People } from "./people/people.js";
+import { Privacy } from "./people/privacy.js";
+import { search } from "./search/search.js";
 import { History } from "./sources/history.js";
 import { StorageState } from "./storage/availability.js";
 import { Data } from "./storage/data.js";
-import { Talks } from "./talks.js";
+import { Talks } from "./conversations/talks.js";
 import { List } from "./views/conversation-list.js";
 
 /** @import * as rookery from "./rookery.js" */
 /** @import { Calls, ChatOptions, Conv, Link, Login, MediaFile, Message, Ops, Profile, Settings } from "./rookery.js" */
-/** @import { Session } from "./connection.js" */
+/** @import { Session } from "./network/connection.js" */
 /** @import { Live } from "./live.js" */
 /** @import { Row } from "./model/row.js" */
 /** @import { Frame, SendRequest } from "./rules/effects.js" */
 /** @import { Change } from "./storage/data.js" */
-/** @import { Notice, Request, Tabs } from "./tabs.js" */
+/** @import { Notice, Request, Tabs } from "./tabs/tabs.js" */
 
 /** Time in which a request waits for a connection, in milliseconds. */
 const CONNECTION_WAIT = 60_000;

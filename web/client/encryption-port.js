@@ -2,8 +2,8 @@
 //
 // The encryption imports no other inner module, which ESLint checks. It reaches stored messages only by `messagesOf`.
 
-export { readersKey } from "./group-readers.js";
-export { Nodes, Refusal, offline } from "./http.js";
+export { readersKey } from "./conversations/group-readers.js";
+export { Nodes, Refusal, offline } from "./network/http.js";
 export { live } from "./live.js";
 export { gzip, pack, unpack } from "./media/compression.js";
 export { SealedFile, importKey, storedLength } from "./media/format.js";
@@ -40,7 +40,7 @@ export {
   timeText,
 } from "./model/row.js";
 export { TIMER, readTimer } from "./model/timer.js";
-export { ProxyWatch } from "./answers.js";
+export { ProxyWatch } from "./network/answers.js";
 export { UNBROKEN_LOG, applyCoverage, coverageOf, coveredBy, holesOf, isNewGap, lastHoleOf } from "./sources/holes.js";
 export { frozenError } from "./storage/freeze.js";
 export { indexedDbStore } from "./storage/indexed-db.js";
@@ -64,11 +64,11 @@ export { timerDelay } from "./timer-delay.js";
 /** @typedef {import("./messages/deletions.js").Deletions} Deletions */
 /** @typedef {import("./messages/erasures.js").Erasure} Erasure */
 /** @typedef {import("./storage/write-queue.js").Failure} Failure */
-/** @typedef {import("./http.js").Fault} Fault */
+/** @typedef {import("./network/http.js").Fault} Fault */
 /** @template T @typedef {import("./live.js").Live<T>} Live */
 /** @typedef {import("./model/nickname.js").Nickname} Nickname */
-/** @typedef {import("./group-readers.js").ReadersRow} ReadersRow */
-/** @typedef {import("./repeater.js").Repetition} Repetition */
-/** @typedef {import("./repeater.js").Outcome} RepetitionOutcome */
+/** @typedef {import("./conversations/group-readers.js").ReadersRow} ReadersRow */
+/** @typedef {import("./leader/repeater.js").Repetition} Repetition */
+/** @typedef {import("./leader/repeater.js").Outcome} RepetitionOutcome */
 /** @typedef {import("./model/row.js").Row} Row */
 /** @typedef {import("./storage/data.js").SessionRow} SessionRow */

@@ -2,12 +2,12 @@
 //
 // The chat imports no other inner module, which ESLint checks.
 
-export { allMessages, sendOnce } from "./archive.js";
+export { allMessages, sendOnce } from "./search/archive.js";
 export { openChat } from "./chat.js";
-export { openConnection } from "./connection.js";
-export { judgeAnswer } from "./answers.js";
+export { openConnection } from "./network/connection.js";
+export { judgeAnswer } from "./network/answers.js";
 export { race } from "./dial/race.js";
-export { Nodes, Refusal } from "./http.js";
+export { Nodes, Refusal } from "./network/http.js";
 export { live } from "./live.js";
 export { blobUrl } from "./media/blob-url.js";
 export { AREA_MAX, SIDE_MAX, drawPicture, isCanvasTrue } from "./media/canvas.js";
@@ -35,12 +35,12 @@ export { project } from "./model/projection.js";
 export { LATE_FILE, isEdit, isSilent, isUnencrypted, isUnreadable, timeOf } from "./model/row.js";
 export { unreadOf } from "./model/summary.js";
 export { hasOriginal } from "./outbox/originals.js";
-export { recentCalls, recipientsOf, starredMessages } from "./queries.js";
-export { sendReport } from "./report.js";
+export { recentCalls, recipientsOf, starredMessages } from "./search/queries.js";
+export { sendReport } from "./people/report.js";
 export { notify } from "./seal.js";
-export { asciiDigits, fold, hasAll, search, wordsOf } from "./search.js";
-export { claimsOf, withLabel } from "./sign-in.js";
-export { BUSY_LOCK } from "./socket-claim.js";
+export { asciiDigits, fold, hasAll, search, wordsOf } from "./search/search.js";
+export { claimsOf, withLabel } from "./account/sign-in.js";
+export { BUSY_LOCK } from "./tabs/socket-claim.js";
 export { withLock } from "./storage/web-lock.js";
 export { timerDelay } from "./timer-delay.js";
 export { exceptionOf, isQuiet, totalUnread } from "./views/conversation-list.js";
@@ -55,5 +55,5 @@ export { findMessages, firstMessageFrom } from "./views/query.js";
 /** @typedef {import("./model/row.js").Row} Row */
 /** @template T @typedef {import("./live.js").Live<T>} Live */
 /** @typedef {import("./protocol.js").ErrorCode} ErrorCode */
-/** @typedef {import("./talk.js").Talk} Talk */
+/** @typedef {import("./conversations/talk.js").Talk} Talk */
 export { addresseesOf } from "./model/addressees.js";

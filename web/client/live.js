@@ -1,9 +1,9 @@
 // Live: observable values, and answers that arrive later.
 
-import { Refusal } from "./http.js";
+import { Refusal } from "./network/http.js";
 
 /** @import * as rookery from "./rookery.js" */
-/** @import { Fault } from "./http.js" */
+/** @import { Fault } from "./network/http.js" */
 
 /**
  * Value that the library changes.

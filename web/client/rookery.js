@@ -1,11 +1,11 @@
 // Chat client for browsers, Node.js, Deno and React Native. `rookery.d.ts` describes the interface.
 
-export { allMessages, sendOnce } from "./archive.js";
+export { allMessages, sendOnce } from "./search/archive.js";
 export { openChat } from "./chat.js";
-export { openConnection } from "./connection.js";
-export { Refusal } from "./http.js";
+export { openConnection } from "./network/connection.js";
+export { Refusal } from "./network/http.js";
 export { fileOf } from "./model/file.js";
-export { sendReport } from "./report.js";
+export { sendReport } from "./people/report.js";
 export { indexedDbStore } from "./storage/indexed-db.js";
 export { memoryStore } from "./storage/memory-store.js";
 

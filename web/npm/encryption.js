@@ -1,7 +1,7 @@
 // Encrypted chat: joins a chat and its encryption. `encryption.d.ts` describes the interface.
 
-import { Refusal } from "../client/http.js";
-import { endOf } from "../client/lifecycle.js";
+import { Refusal } from "../client/network/http.js";
+import { endOf } from "../client/account/lifecycle.js";
 import { openChat } from "../client/rookery.js";
 import { messagesOf } from "./message-stream.js";
 import { openSeal } from "./parts/seal.js";

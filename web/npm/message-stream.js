@@ -1,6 +1,6 @@
 // Message stream: delivers the messages that the table `stream` lists. The chat adds each one in the transaction that stores it.
 
-import { endOf } from "../client/lifecycle.js";
+import { endOf } from "../client/account/lifecycle.js";
 import { messageIn } from "../client/messages/notices.js";
 
 /** @import { Client } from "../client/chat.js" */

@@ -5,7 +5,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Nodes } from "../client/http.js";
+import { Nodes } from "../client/network/http.js";
 import { skip, start } from "../client/tests/cluster.js";
 import { approval, assertAbsent, browserTest, messages, ready, say, TICK } from "./support/browser.js";
 import { becomes, eventually } from "./support/eventually.js";

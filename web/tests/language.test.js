@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
-import { Nodes } from "../client/http.js";
+import { Nodes } from "../client/network/http.js";
 import { boxOf, browserTest, messages, ready, say, talkTo } from "./support/browser.js";
 import { becomes } from "./support/eventually.js";
 import { LANGUAGE, pagesWithLanguage, phrase, watchTexts } from "./support/invented-language.js";

@@ -1,7 +1,7 @@
 // Tests of encrypted groups with more devices than fit into an invitation of one message.
 
 import assert from "node:assert/strict";
-import { Nodes } from "../client/http.js";
+import { Nodes } from "../client/network/http.js";
 import { enrol } from "../e2ee/tests/simulated-devices.js";
 import { browserTest, messages, say } from "./support/browser.js";
 

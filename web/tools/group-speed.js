@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { Nodes } from "../client/http.js";
+import { Nodes } from "../client/network/http.js";
 import { memoryStore } from "../client/rookery.js";
 import { open, program, PRODUCT, start, until } from "../client/tests/cluster.js";
 import { limiter } from "../e2ee/concurrency-limit.js";

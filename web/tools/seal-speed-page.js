@@ -1,6 +1,6 @@
 // Page of the measurement: two users with encryption, and the time that their messages take.
 
-import { Nodes } from "../client/http.js";
+import { Nodes } from "../client/network/http.js";
 import { live } from "../client/live.js";
 import { MessageStore } from "../client/messages/store.js";
 import { StorageState } from "../client/storage/availability.js";

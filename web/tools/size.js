@@ -14,6 +14,7 @@ export async function sizeOf(name) {
   const { outputFiles, metafile } = await build({
     entryPoints: [name],
     absWorkingDir: folder,
+    outbase: ".",
     outdir: "built",
     splitting: true,
     metafile: true,
@@ -34,7 +35,7 @@ export async function sizeOf(name) {
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
   console.log("openChat", await sizeOf("chat.js"), "bytes");
-  console.log("openConnection", await sizeOf("connection.js"), "bytes");
+  console.log("openConnection", await sizeOf("network/connection.js"), "bytes");
   const served = (await buildPages()).get("client/rookery.js") ?? "";
   console.log("rookery.js from a node", gzipSync(served, { level: 9 }).length, "bytes");
 }

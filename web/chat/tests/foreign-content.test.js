@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { project } from "../../client/internal.js";
-import { searchedText } from "../../client/search.js";
+import { searchedText } from "../../client/search/search.js";
 import { lineOf, rowOf } from "../../e2ee/backup/lines.js";
 import { randomOf } from "../../tests/orders/scheduler.js";
 

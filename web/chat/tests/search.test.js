@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hasAll, wordsOf } from "../../client/search.js";
+import { hasAll, wordsOf } from "../../client/search/search.js";
 import { excerptOf, isSearchable } from "../list/search-excerpt.js";
 import { isNamed, searchWords } from "../people/search-words.js";
 

@@ -1,6 +1,6 @@
 // Compression of files before their encryption.
 
-import { Refusal } from "../http.js";
+import { Refusal } from "../network/http.js";
 
 /** Part of the size that must remain at most. */
 const WORTH = 0.9;

@@ -7,7 +7,7 @@
 //
 //   nonce: 7 zero bytes · number of the piece (4 bytes, big-endian) · 1 for the last piece, else 0
 
-import { Refusal } from "../http.js";
+import { Refusal } from "../network/http.js";
 import { fromBase64url } from "../model/file.js";
 
 /** Size of a piece before its encryption, in bytes. */

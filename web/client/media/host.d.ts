@@ -1,7 +1,7 @@
 // Host: what the files need of a chat.
 
 import type { Conv, Draft, Message } from "../rookery.js";
-import type { Nodes } from "../http.js";
+import type { Nodes } from "../network/http.js";
 import type { MessageReader } from "../messages/reader.js";
 import type { Host as OutboxHost } from "../outbox/host.js";
 import type { StorageState } from "../storage/availability.js";

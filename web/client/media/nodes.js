@@ -1,7 +1,7 @@
 // Nodes: requests to the media service of a node, and the change to another node after a failure.
 
-import { ProxyWatch, judgeAnswer } from "../answers.js";
-import { Nodes, Refusal, offline } from "../http.js";
+import { ProxyWatch, judgeAnswer } from "../network/answers.js";
+import { Nodes, Refusal, offline } from "../network/http.js";
 import { startRetryTimer } from "./retry-timer.js";
 
 /** @import { Calls } from "../rookery.js" */

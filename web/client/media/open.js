@@ -1,6 +1,6 @@
 // Open: the decrypted content of a file.
 
-import { Refusal } from "../http.js";
+import { Refusal } from "../network/http.js";
 import { fileOf, statedSize } from "../model/file.js";
 import { blobUrl, safeTypeOf } from "./blob-url.js";
 import { unpack } from "./compression.js";

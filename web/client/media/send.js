@@ -1,6 +1,6 @@
 // Send: from a file to the message about it. The tab with the socket uploads the files of all tabs.
 
-import { Refusal } from "../http.js";
+import { Refusal } from "../network/http.js";
 import { newCid } from "../model/draft.js";
 import { fileOf, toBase64url } from "../model/file.js";
 import { canProveUnsent, move, showProgress } from "../outbox/rows.js";

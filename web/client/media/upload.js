@@ -1,7 +1,7 @@
 // Upload of an encrypted file by the protocol tus 1.0. Continues at the offset that the nodes have stored, also through
 // another node.
 
-import { Refusal } from "../http.js";
+import { Refusal } from "../network/http.js";
 import { toHex } from "./hash.js";
 import { atNode } from "./nodes.js";
 

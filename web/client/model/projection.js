@@ -1,6 +1,6 @@
 // Projection: the message that the user sees, computed from its row and its relations.
 
-import { Refusal } from "../http.js";
+import { Refusal } from "../network/http.js";
 import { contentFieldsIn, editedFields, withoutContentFields } from "./content-fields.js";
 import { bodyOf, choicesOf, clientFieldsOf } from "./content-parser.js";
 import { fileOf } from "./file.js";

@@ -8,7 +8,7 @@ import { TIMER } from "./timer.js";
 export { parse } from "./content-parser.js";
 
 /** @import { ContentFields, Conv, Events } from "../rookery.js" */
-/** @import { Fault } from "../http.js" */
+/** @import { Fault } from "../network/http.js" */
 
 /**
  * Stored message, with the field names of the protocol: a received or sent message, a change of a group, or an unsent

@@ -1,7 +1,7 @@
 // Host: what the outbox needs of a chat.
 
 import type { ChatOptions, Conv, Link, Live } from "../rookery.js";
-import type { Fault } from "../http.js";
+import type { Fault } from "../network/http.js";
 import type { MessageStore } from "../messages/store.js";
 import type { Change, Data } from "../storage/data.js";
 

@@ -9,7 +9,7 @@
 import { withoutContentFields } from "../model/content-fields.js";
 import { isSilent, isUnencrypted } from "../model/row.js";
 
-/** @import { Fault } from "../http.js" */
+/** @import { Fault } from "../network/http.js" */
 /** @import { OutboxRow } from "../storage/data.js" */
 /** @typedef {"report" | "uploading" | "waiting" | "maybe-sent" | "accepted" | "refused"} Stage */
 /**

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ProxyWatch, judgeAnswer } from "../answers.js";
-import { Nodes } from "../http.js";
+import { ProxyWatch, judgeAnswer } from "../network/answers.js";
+import { Nodes } from "../network/http.js";
 
 const judge = (status, type, body, headers) =>
   judgeAnswer(new Response(body, { status, headers: { "content-type": type, ...headers } }));

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settled } from "node:timers/promises";
-import { Attention } from "../attention.js";
+import { Attention } from "../tabs/attention.js";
 import { live } from "../live.js";
 import { Rules } from "../rules/rules.js";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AnsweredAuthors } from "../answered-authors.js";
+import { AnsweredAuthors } from "../conversations/answered-authors.js";
 import { concerns } from "../model/concern.js";
 import { contentFieldsIn, outboxFieldsOf } from "../model/content-fields.js";
 import { project } from "../model/projection.js";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { History } from "../sources/history.js";
 import { Data } from "../storage/data.js";
-import { Talk } from "../talk.js";
+import { Talk } from "../conversations/talk.js";
 import { storedMessages } from "./stored-messages.js";
 
 const conv = "u:bob";

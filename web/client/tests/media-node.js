@@ -2,7 +2,7 @@
 
 import { createHash, randomBytes } from "node:crypto";
 import { createServer } from "node:http";
-import { Nodes } from "../http.js";
+import { Nodes } from "../network/http.js";
 import { live } from "../live.js";
 
 /** @import { IncomingMessage, ServerResponse } from "node:http" */

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Nodes } from "../http.js";
+import { Nodes } from "../network/http.js";
 
 const [shared, a, b, c] = ["", "a.", "b.", "c."].map((label) => `https://${label}chat.test`);
 

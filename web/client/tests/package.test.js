@@ -12,7 +12,7 @@ test("the library has not grown by accident", async () => {
   // Not counted: the parts that `import()` loads with their first use, which are media and encryption.
   const chat = await sizeOf("chat.js");
   assert.ok(chat <= 72 * 1_024, `openChat has ${chat} bytes`);
-  const connection = await sizeOf("connection.js");
+  const connection = await sizeOf("network/connection.js");
   assert.ok(connection <= 10 * 1_024, `openConnection has ${connection} bytes`);
 });
 

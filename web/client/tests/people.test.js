@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settled } from "node:timers/promises";
-import { People } from "../people.js";
+import { People } from "../people/people.js";
 
 const MINUTE = 60_000;
 

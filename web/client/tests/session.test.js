@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Session } from "../connection.js";
-import { Nodes, Refusal, offline } from "../http.js";
+import { Session } from "../network/connection.js";
+import { Nodes, Refusal, offline } from "../network/http.js";
 import { atNode } from "../media/nodes.js";
 import { memoryStore, openChat } from "../rookery.js";
-import { userOf } from "../sign-in.js";
+import { userOf } from "../account/sign-in.js";
 import { until } from "./cluster.js";
 import { chatOf } from "./media-node.js";
 

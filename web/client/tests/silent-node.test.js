@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openConnection } from "../connection.js";
+import { openConnection } from "../network/connection.js";
 
 const URLS = ["http://a", "http://b", "http://c"];
 

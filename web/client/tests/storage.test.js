@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
-import { Session } from "../connection.js";
-import { Refusal } from "../http.js";
+import { Session } from "../network/connection.js";
+import { Refusal } from "../network/http.js";
 import { memoryStore } from "../rookery.js";
 import { WriteQueue } from "../storage/write-queue.js";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { allMessages } from "../../client/archive.js";
+import { allMessages } from "../../client/search/archive.js";
 import { timeText } from "../../client/model/row.js";
 import { memoryStore } from "../../client/rookery.js";
 import { isLive, open, skip, start, until } from "../../client/tests/cluster.js";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Refusal } from "../../client/http.js";
+import { Refusal } from "../../client/network/http.js";
 import { memoryStore } from "../../client/rookery.js";
 import { eventually } from "../../tests/support/eventually.js";
 import { createKeys, nextEntry, sign } from "../device-chain.js";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/network/http.js";
 import { memoryStore } from "../../client/rookery.js";
 import { Preview } from "../notification-preview.js";
 import { startDevices } from "./simulated-devices.js";

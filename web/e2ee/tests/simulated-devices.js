@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { createServer } from "node:http";
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/network/http.js";
 import { live } from "../../client/live.js";
 import { MessageStore } from "../../client/messages/store.js";
 import { memoryStore } from "../../client/rookery.js";

@@ -1,7 +1,7 @@
 // Browser test of a club's first evening, on a server with the settings of `setup`. Clients of the library play the crowd.
 
 import assert from "node:assert/strict";
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/network/http.js";
 import { until } from "../../client/tests/cluster.js";
 import { checkAccessibility } from "../support/axe.js";
 import { assertAbsent, browserTest, messages, ready, say } from "../support/browser.js";

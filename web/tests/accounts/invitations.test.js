@@ -1,7 +1,7 @@
 // Tests of invitations on a server with closed registration.
 
 import assert from "node:assert/strict";
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/network/http.js";
 import { isLive, open } from "../../client/tests/cluster.js";
 import { browserTest, messages, ready } from "../support/browser.js";
 import { enter } from "../support/encrypted-clients.js";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createCode } from "../../e2ee/recovery/spare-code.js";
 import { createKeys, nextEntry, sign } from "../../e2ee/device-chain.js";
 import { codeLogin } from "../../e2ee/recovery/code-login.js";
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/network/http.js";
 import { photo } from "../support/attachments.js";
 import { assertAbsent, browserTest, isStored, messages, ready } from "../support/browser.js";
 import { becomes, eventually } from "../support/eventually.js";

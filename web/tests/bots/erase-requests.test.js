@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { EraseRequests } from "../../client/erase-requests.js";
+import { EraseRequests } from "../../client/leader/erase-requests.js";
 import { timeText } from "../../client/model/row.js";
 import { memoryStore } from "../../client/rookery.js";
 import { skip, start, until } from "../../client/tests/cluster.js";

@@ -30,10 +30,10 @@ const BUGS = {
     'table === "messages" || table === "notes"',
     'table === "messages"',
   ],
-  "a missed notice is not noticed": ["open chat differs", "client/tabs.js", "void this.#chat.reload();", ""],
+  "a missed notice is not noticed": ["open chat differs", "client/tabs/tabs.js", "void this.#chat.reload();", ""],
   "tabs take no lock": [
     "wrong badge",
-    "client/lifecycle.js",
+    "client/account/lifecycle.js",
     "globalThis.navigator?.locks && new Locks(name)",
     "undefined",
   ],
@@ -50,7 +50,12 @@ const BUGS = {
     "const isCounted = !this.#data.era && ",
   ],
   "a repeated message counts in no era": ["wrong badge", "messages/update.js", "!hasCarriedList(summary)", "true"],
-  "a late edit outlasts its message": ["removed text stored", "client/leader-tab.js", ' || table === "edits"', ""],
+  "a late edit outlasts its message": [
+    "removed text stored",
+    "client/leader/leader-tab.js",
+    ' || table === "edits"',
+    "",
+  ],
 };
 
 const OUTBOX_BUGS = {

@@ -1,7 +1,7 @@
 // Order: one device of the user Ann, whose tabs run the real library on a simulated browser and node. The backup and the
 // answers of other devices pass through the code of the encryption, without a cipher.
 
-import { BUSY_LOCK } from "../../client/socket-claim.js";
+import { BUSY_LOCK } from "../../client/tabs/socket-claim.js";
 import { Excuses } from "../../tools/excuses.js";
 import { libraryOf, releasedLibrary } from "../walk/library.js";
 import { Browser, Tab, globalsOf } from "./browser.js";

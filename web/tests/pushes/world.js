@@ -9,7 +9,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { Agent, createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/network/http.js";
 import { isLive, open, start } from "../../client/tests/cluster.js";
 import { eventually } from "../support/eventually.js";
 import { Clock } from "../walk/clock.js";

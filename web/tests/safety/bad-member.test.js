@@ -1,7 +1,7 @@
 // Tests of an encrypted group with a member whose keys are bad.
 
 import assert from "node:assert/strict";
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/network/http.js";
 import { until } from "../../client/tests/cluster.js";
 import { createKeys, nextEntry, sign } from "../../e2ee/device-chain.js";
 import { FLAWS, packageWith } from "../../e2ee/tests/bad-packages.js";

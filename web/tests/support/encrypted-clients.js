@@ -1,7 +1,7 @@
 // Encrypted clients of the library in Node.js: people, and bots that join by their link.
 
 import { randomBytes } from "node:crypto";
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/network/http.js";
 import { memoryStore } from "../../client/rookery.js";
 import { isLive, open, until } from "../../client/tests/cluster.js";
 import { openSeal } from "../../e2ee/seal.js";

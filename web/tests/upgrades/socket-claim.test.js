@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { Agent } from "node:http";
 import { tmpdir } from "node:os";
 import { after, test } from "node:test";
-import { BUSY_LOCK, VERSION } from "../../client/socket-claim.js";
+import { BUSY_LOCK, VERSION } from "../../client/tabs/socket-claim.js";
 import { skip, start } from "../../client/tests/cluster.js";
 import { eventually } from "../support/eventually.js";
 import { Clock } from "../walk/clock.js";
@@ -94,7 +94,7 @@ test(
 
 test("an older tab leaves the socket to a newer one, unless that hangs", { skip }, async (t) => {
   const { device, clock, openTab, leads } = browserOf(t, "bob");
-  const later = { file: "client/socket-claim.js", from: `"${VERSION}"`, to: '"0.100.0"' };
+  const later = { file: "client/tabs/socket-claim.js", from: `"${VERSION}"`, to: '"0.100.0"' };
   const [first, second] = [await openTab(present), await openTab(present)];
   await clock.pass(...SOME_CHECKS);
   assert.deepEqual([!!first.chat.leader, device.locks.steals], [true, []]);

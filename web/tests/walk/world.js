@@ -4,7 +4,7 @@ import { cp, mkdtemp, rename, rm } from "node:fs/promises";
 import { Agent } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/network/http.js";
 import { start } from "../../client/tests/cluster.js";
 import { Excuses } from "../../tools/excuses.js";
 import { eventually } from "../support/eventually.js";

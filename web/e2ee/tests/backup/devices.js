@@ -1,6 +1,6 @@
 // Devices with a backup on a real node, and a view of what that node stores.
 
-import { allMessages } from "../../../client/archive.js";
+import { allMessages } from "../../../client/search/archive.js";
 import { memoryStore } from "../../../client/rookery.js";
 import { isLive, open, until } from "../../../client/tests/cluster.js";
 import { checkHead, openRoot, unwrapKey } from "../../backup/head.js";
