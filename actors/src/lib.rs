@@ -22,7 +22,7 @@
 //! │   │   └─ group         one per active group; admits its messages, lets its senders take turns
 //! │   └─ user supervisor
 //! │       └─ user          one per connected user; delivers entries to the user's sessions
-//! └─ links                 node server, frame receiver, accept guard, and one link per peer
+//! └─ links                 node server, control actor, accept guard, and one link per peer
 //! ```
 //!
 //! A shard's leader starts mailbox, group and user actors on demand. They stop when they are idle.
@@ -107,8 +107,7 @@
 //!   seed.
 //! - Messages have no keys of their own on disk. A log is stored in runs of about 16 KiB.
 //! - Consensus comes from the `raft` crate.
-//! - Other nodes call only the control actor. Nodes of releases without one reach the frame receiver
-//!   instead. Mailbox, group and user actors are local.
+//! - Other nodes call only the control actor. Mailbox, group and user actors are local.
 
 pub mod archive;
 pub mod clock;

@@ -13,8 +13,7 @@ macro_rules! kinds {
         }
 
         impl ActorKind {
-            /// All kinds.
-            pub const ALL: &[Self] = &[$(Self::$kind,)*];
+            const ALL: &[Self] = &[$(Self::$kind,)*];
 
             /// Returns the name in metrics and in the admin API.
             #[must_use]
@@ -58,7 +57,7 @@ kinds! {
     NodeServer = "node_server", Some(Self::LinkSupervisor);
     /// Receiver of the calls of other nodes.
     Control = "control", Some(Self::LinkSupervisor);
-    /// Receiver of the frames of older nodes.
+    /// Unused. Keeps the positions of the later kinds.
     FrameReceiver = "frame_receiver", Some(Self::LinkSupervisor);
     /// Acceptor of connections from other nodes.
     AcceptGuard = "accept_guard", Some(Self::LinkSupervisor);
@@ -85,6 +84,11 @@ pub struct ActorStatus {
 pub struct Running(ActorKind);
 
 impl ActorKind {
+    /// Returns the kinds that a node runs.
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::ALL.iter().copied().filter(|kind| *kind != Self::FrameReceiver)
+    }
+
     /// Counts the start of an actor.
     #[must_use]
     pub fn started(self) -> Running {

@@ -174,7 +174,7 @@ async fn ask(
 
 /// Returns the actors of a supervisor. Leaves out the kinds that a node does not report.
 fn branches(supervisor: Option<ActorKind>, metrics: &MetricsView) -> Vec<ActorBranch> {
-    let branch = |kind: &ActorKind| {
+    let branch = |kind: ActorKind| {
         let value = |name| {
             Some(*metrics.values.get(&format!("{name}{{kind=\"{}\"}}", kind.name()))? as u64)
         };
@@ -182,12 +182,8 @@ fn branches(supervisor: Option<ActorKind>, metrics: &MetricsView) -> Vec<ActorBr
             kind: kind.name().to_owned(),
             running: value("rookery_actors")?,
             restarts: value("rookery_actor_failures_total")?,
-            children: branches(Some(*kind), metrics),
+            children: branches(Some(kind), metrics),
         })
     };
-    ActorKind::ALL
-        .iter()
-        .filter(|kind| kind.supervisor() == supervisor)
-        .filter_map(branch)
-        .collect()
+    ActorKind::all().filter(|kind| kind.supervisor() == supervisor).filter_map(branch).collect()
 }

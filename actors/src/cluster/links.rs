@@ -18,7 +18,6 @@ use tokio::net::TcpListener;
 use super::accept_guard::Acceptor;
 use super::control::{self, Control};
 use super::frame::FRAME_BYTES_MAX;
-use super::frame_receiver::{self, FrameReceiver};
 use super::link::{self, Link};
 use super::peer_session::ControlConnection;
 use super::rules::CookieCheck;
@@ -100,7 +99,6 @@ pub(super) struct State {
 enum Child {
     Server,
     Control,
-    FrameReceiver,
     Acceptor,
     Link(NodeId),
 }
@@ -110,7 +108,6 @@ impl Child {
         match self {
             Self::Server => ActorKind::NodeServer,
             Self::Control => ActorKind::Control,
-            Self::FrameReceiver => ActorKind::FrameReceiver,
             Self::Acceptor => ActorKind::AcceptGuard,
             Self::Link(_) => ActorKind::Link,
         }
@@ -146,7 +143,6 @@ impl Actor for Supervisor {
             shared: arguments.shared,
         };
         state.start(Child::Control).await?;
-        state.start(Child::FrameReceiver).await?;
         state.start(Child::Server).await?;
         let links: Vec<_> = state.addresses.keys().copied().collect();
         for node in links {
@@ -215,7 +211,7 @@ impl State {
                     buffer.tell(link::Msg::AllLost);
                 }
             }
-            Child::Control | Child::FrameReceiver => self.stop_sessions(|_| true),
+            Child::Control => self.stop_sessions(|_| true),
             Child::Link(dead) => self.stop_sessions(|node| node == dead),
             Child::Acceptor => {}
         }
@@ -236,11 +232,6 @@ impl State {
             Child::Control => {
                 let name = Some(control::name(shared.boot));
                 Actor::spawn_linked(name, Control, shared, me).await?.0.get_cell()
-            }
-            Child::FrameReceiver => {
-                let name = Some(frame_receiver::name(shared.boot));
-                let (receiver, _) = Actor::spawn_linked(name, FrameReceiver, shared, me).await?;
-                receiver.get_cell()
             }
             Child::Server => self.start_server().await?.get_cell(),
             Child::Acceptor => {

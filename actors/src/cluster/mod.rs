@@ -17,8 +17,7 @@
 //! - The *bulk connection* carries all other packets, of all three classes (`bulk_connection`). A
 //!   ticket from the control connection admits it.
 //!
-//! The receiver handles the frames of both in the order of the sender (`reorder_buffer`). A node of
-//! an earlier release has only the control connection, and gets casts (`frame_receiver`).
+//! The receiver handles the frames of both in the order of the sender (`reorder_buffer`).
 //!
 //! This module adds protections that `ractor_cluster` lacks. The library detects a killed peer at
 //! once, but never a silent one. Its queues are unbounded, and it returns `Ok` for packets that it
@@ -33,7 +32,6 @@ mod dialer;
 mod encryption;
 pub mod flow_control;
 pub mod frame;
-mod frame_receiver;
 mod intake;
 mod link;
 mod links;

@@ -6,8 +6,8 @@
 //! Fails by  stopping the library's session. Its end then reaches the link as `SessionLost`.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -18,15 +18,14 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::bulk_connection::{self, BulkConnection, UNORDERED};
-use super::connection::{ReadHalf, WriteHalf};
+use super::connection::{ReadHalf, Wire, WriteHalf};
 use super::control::{self, RemoteControl};
 use super::frame::Head;
+use super::link;
 use super::reorder_buffer::ReorderBuffer;
 use super::send_buffer::{Route, SendBuffer};
 use super::shared_state::SharedState;
-use super::substitute_heartbeat::Destination;
 use super::tickets::Ticket;
-use super::{frame_receiver, link};
 use crate::ids::{BootId, millis};
 
 /// Authenticated session of the library.
@@ -62,8 +61,6 @@ enum Transport {
     Opening(RemoteControl),
     /// Both connections are open. `sent` is the sequence number of the last frame.
     Open { control: RemoteControl, ticket: Ticket, writing: WriteHalf, sent: u64 },
-    /// The peer runs an earlier release without a control actor. Its frame receiver gets all frames.
-    Casts(ActorRef<Vec<u8>>),
 }
 
 /// Handles for the tasks of a session.
@@ -77,31 +74,26 @@ struct Context {
 }
 
 impl PeerSession {
-    /// Chooses the transport by the actors that the peer has announced. Ends the connection if the
-    /// peer has none.
+    /// Begins the session. Ends the connection if the peer has announced no control actor.
     pub(super) fn start(
         connection: ControlConnection,
         shared: Arc<SharedState>,
         buffer: Arc<SendBuffer>,
     ) -> Option<Self> {
         let ControlConnection { actor, boot, dialed } = connection;
-        let remote = actor.get_children();
-        let find =
-            |name| remote.iter().find(|cell| cell.get_name().as_ref() == Some(&name)).cloned();
+        let name = Some(control::name(boot));
+        let cell = actor.get_children().into_iter().find(|cell| cell.get_name() == name);
         let context = Context { actor, shared, buffer, received_ms: Arc::default() };
-        let mut tasks = JoinSet::new();
-        let transport = if let Some(cell) = find(control::name(boot)) {
-            let control = RemoteControl::new(cell.into(), context.shared.timing.call());
-            if let Some(address) = dialed {
-                tasks.spawn(context.clone().dial(control.clone(), address));
-            }
-            Transport::Opening(control)
-        } else if let Some(cell) = find(frame_receiver::name(boot)) {
-            Transport::Casts(cell.into())
-        } else {
-            context.stop("the peer has announced no known actor");
+        let Some(cell) = cell else {
+            context.stop("the peer has announced no control actor");
             return None;
         };
+        let control = RemoteControl::new(cell.into(), context.shared.timing.call());
+        let mut tasks = JoinSet::new();
+        if let Some(address) = dialed {
+            tasks.spawn(context.clone().dial(control.clone(), address));
+        }
+        let transport = Transport::Opening(control);
         let (is_incoming, received) = (dialed.is_none(), ReorderBuffer::default());
         Some(Self { context, boot, is_incoming, transport, received, tasks })
     }
@@ -139,13 +131,10 @@ impl PeerSession {
     }
 
     /// Sends frames in order. Drops them while the session is opening.
-    pub(super) fn send<'a>(&mut self, mut frames: impl Iterator<Item = (Route, &'a [u8])>) {
+    pub(super) fn send<'a>(&mut self, frames: impl Iterator<Item = (Route, &'a [u8])>) {
         let context = &self.context;
         let is_sent = match &mut self.transport {
             Transport::Opening(_) => return,
-            Transport::Casts(receiver) => {
-                frames.all(|(_, frame)| receiver.cast(frame.to_vec()).is_ok())
-            }
             Transport::Open { control, ticket, writing, sent } => {
                 let mut send = |out: &mut Vec<u8>, (route, frame): (Route, &[u8])| {
                     *sent += 1;
@@ -164,13 +153,10 @@ impl PeerSession {
     }
 
     /// Returns the destination of substitute heartbeats.
-    pub(super) fn destination(&self) -> Option<Destination> {
+    pub(super) fn destination(&self) -> Option<Weak<Wire>> {
         match &self.transport {
             Transport::Opening(_) => None,
-            Transport::Open { writing, .. } => {
-                Some(Destination::Bulk(Arc::downgrade(writing.wire())))
-            }
-            Transport::Casts(receiver) => Some(Destination::FrameReceiver(receiver.clone())),
+            Transport::Open { writing, .. } => Some(Arc::downgrade(writing.wire())),
         }
     }
 

@@ -5,8 +5,6 @@
 
 use std::sync::{Arc, Weak};
 
-use ractor::ActorRef;
-
 use super::bulk_connection::{self, UNORDERED};
 use super::connection::Wire;
 use super::frame::{self, Head, Kind, Rest, clock};
@@ -15,30 +13,8 @@ use super::shared_state::SharedState;
 /// Way to the peer, and the header of the last frame.
 #[derive(Clone)]
 pub(super) struct SubstituteHeartbeat {
-    pub(super) to: Destination,
+    pub(super) to: Weak<Wire>,
     pub(super) head: Head,
-}
-
-/// Way to a peer that does not need the thread of its link.
-#[derive(Clone)]
-pub(super) enum Destination {
-    Bulk(Weak<Wire>),
-    /// Remote actor of a node that runs an earlier release.
-    FrameReceiver(ActorRef<Vec<u8>>),
-}
-
-impl Destination {
-    /// Sends a frame. Ignores errors, because the session notices a broken connection itself.
-    fn send(&self, frame: Vec<u8>) {
-        match self {
-            Self::Bulk(wire) => {
-                if let Some(wire) = wire.upgrade() {
-                    let _broken = wire.send(|out| bulk_connection::append(out, UNORDERED, &frame));
-                }
-            }
-            Self::FrameReceiver(receiver) => drop(receiver.cast(frame)),
-        }
-    }
 }
 
 /// Sends a frame to each peer whose heartbeat is late. Runs until the links are gone.
@@ -65,6 +41,10 @@ fn beat(shared: &Arc<SharedState>) {
             clock_echo: 0,
             ..head
         };
-        to.send(frame::bare(&head, None));
+        if let Some(wire) = to.upgrade() {
+            let frame = frame::bare(&head, None);
+            // The session notices a broken connection itself.
+            let _broken = wire.send(|out| bulk_connection::append(out, UNORDERED, &frame));
+        }
     }
 }

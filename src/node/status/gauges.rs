@@ -45,7 +45,7 @@ impl View {
                 metrics::gauge!("rookery_link_rtt_seconds", "peer" => name).set(rtt.as_secs_f64());
             }
         }
-        for kind in ActorKind::ALL {
+        for kind in ActorKind::all() {
             metrics::gauge!("rookery_actors", "kind" => kind.name()).set(number64(kind.running()));
             metrics::counter!("rookery_actor_failures_total", "kind" => kind.name())
                 .absolute(kind.failures());
