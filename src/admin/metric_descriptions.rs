@@ -88,7 +88,6 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_shards_without_leader", "Shards whose users cannot send or receive messages."),
     ("rookery_socket_pauses_total", "Pauses in reading a socket, as backpressure on its account."),
     ("rookery_sockets_closed_total", "Closed client sockets by close code."),
-    ("rookery_sockets_crashed_total", "The same as rookery_sessions_crashed_total."),
     ("rookery_sockets_opened_total", "Opened client sockets."),
     ("rookery_sockets_refused_total", "Client sockets refused because of a limit."),
     ("rookery_spare_key_logins_total", "Logins with a spare key."),

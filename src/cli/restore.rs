@@ -34,9 +34,6 @@ pub(crate) struct Options {
     /// nodes, if they share a machine].
     #[arg(long)]
     name: Vec<String>,
-    /// Ignored: the nodes agree on a seed at their first start.
-    #[arg(long, hide = true)]
-    seed: Option<String>,
     /// Let clients resume at their stored positions. Safe only if the cluster has not run since it
     /// was saved.
     #[arg(long)]
@@ -101,8 +98,6 @@ async fn restore(source: &Source, options: &Options) -> Outcome {
         let mut report = snapshots::json(&from);
         report["restored"] = restored.iter().map(|(name, _)| name.as_str()).collect();
         report["consequences"] = consequences(&from.contents, options.keep_epochs).into();
-        // Scripts pass it to the next command, which ignores it.
-        report["seed"] = "0".repeat(32).into();
         say(report);
         return Ok(());
     }

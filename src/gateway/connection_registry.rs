@@ -382,7 +382,6 @@ impl ConnectionRegistry {
         lock(&self.sockets).remove(&id);
         if std::thread::panicking() {
             self.crashed.fetch_add(1, Ordering::Relaxed);
-            metrics::counter!("rookery_sessions_crashed_total").increment(1);
         }
     }
 

@@ -1,4 +1,4 @@
-//! Manual: checks the Markdown files against each other, the repository and the releases.
+//! Manual: checks the Markdown files against each other and the repository.
 //!
 //! Each check has a test with planted mistakes, which shows that it can fail.
 
@@ -7,7 +7,6 @@
 mod links;
 mod markdown;
 mod old_versions;
-mod printed_references;
 mod promises;
 mod repository;
 

@@ -13,11 +13,6 @@
 mod previous_release;
 mod procedures;
 mod recorded_nodes;
-mod release_0_2;
-mod release_0_3;
-mod release_0_4;
-mod release_0_5;
-#[cfg(debug_assertions)]
 mod side_by_side;
 
 // With long timers, the first election of a release takes long.

@@ -27,7 +27,7 @@ impl View {
         let bytes = own.iter().map(|shard| shard.state_bytes).sum();
         metrics::gauge!("rookery_state_bytes").set(number(bytes));
         let crashed = self.registry.crashed();
-        metrics::counter!("rookery_sockets_crashed_total").absolute(crashed);
+        metrics::counter!("rookery_sessions_crashed_total").absolute(crashed);
         let (stats, disk) = (journal.stats(), disk_waits::read());
         let slowest = stats.write_p99.max(disk.of(Operation::Flush));
         metrics::gauge!("rookery_journal_write_p99_seconds").set(slowest.as_secs_f64());

@@ -14,33 +14,9 @@ pub struct Release(PathBuf);
 impl Release {
     /// Returns the last release, or skips the test.
     pub fn previous() -> Option<Self> {
-        Self::named_by("ROOKERY_PREVIOUS", ".ci/build-previous")
-    }
-
-    /// Returns release 0.5.0, or skips the test.
-    pub fn v0_5() -> Option<Self> {
-        Self::named_by("ROOKERY_0_5", ".ci/build-previous 8d7a04cc")
-    }
-
-    /// Returns release 0.4.0, or skips the test.
-    pub fn v0_4() -> Option<Self> {
-        Self::named_by("ROOKERY_0_4", ".ci/build-previous 3df33584")
-    }
-
-    /// Returns release 0.3.0, or skips the test.
-    pub fn v0_3() -> Option<Self> {
-        Self::named_by("ROOKERY_0_3", ".ci/build-previous 26a0a579")
-    }
-
-    /// Returns release 0.2.0, or skips the test.
-    pub fn v0_2() -> Option<Self> {
-        Self::named_by("ROOKERY_0_2", ".ci/build-previous aa3ab08")
-    }
-
-    fn named_by(variable: &str, build: &str) -> Option<Self> {
-        let path = std::env::var_os(variable);
+        let path = std::env::var_os("ROOKERY_PREVIOUS");
         if path.is_none() {
-            crate::skip(&format!("{variable} is not set; `{build}` prints its value"));
+            crate::skip("ROOKERY_PREVIOUS is not set; `.ci/build-previous` prints its value");
         }
         path.map(|path| Self(path.into()))
     }
