@@ -38,6 +38,7 @@ const SHARED: &[&str] = &[
     "map",
     "placement",
     "message",
+    "migration",
     "level",
     "codec",
     "clock",

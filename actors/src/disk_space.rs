@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{Conversation, NodeId, ShardId, UserId, shard_of};
 use crate::map::ClusterMap;
-use crate::message::{Limit, Refusal, Send};
+use crate::message::Send;
 
 pub(crate) use room::{Floor, Room};
 
@@ -76,11 +76,6 @@ impl DiskSpace {
         } else {
             Self::Enough
         }
-    }
-
-    /// Returns the refusal of a message, in a form that all nodes of this level know.
-    pub(crate) const fn refusal(level: u8) -> Refusal {
-        if level < 3 { Refusal::MailboxFull } else { Refusal::Limit(Limit::DiskSpace) }
     }
 }
 
@@ -212,7 +207,7 @@ mod tests {
             [0, 1].map(|shard| disk.stores(&map, ShardId(shard)))
         };
         assert_eq!(stores(3, Some(&[ShardId(1)])), [false, true]);
-        assert_eq!(stores(3, None), [true, true], "an older release");
+        assert_eq!(stores(3, None), [true, true], "a node without a report");
         assert_eq!(stores(2, Some(&[])), [true, true]);
     }
 

@@ -121,19 +121,19 @@ pub enum Owner {
     User,
     /// Group, `g:<group>`.
     Group,
-    /// Key directory of a user, `k:<user>`. Since level 2.
+    /// Key directory of a user, `k:<user>`.
     Keys,
-    /// Reports that a user has sent, `r:<user>`. Since level 3.
+    /// Reports that a user has sent, `r:<user>`.
     Reports,
-    /// Uploaders of the files with one placement prefix, `f:<prefix>`. Since level 3.
+    /// Uploaders of the files with one placement prefix, `f:<prefix>`.
     Files,
-    /// Total size of a user's files, `q:<user>`. Since level 3.
+    /// Total size of a user's files, `q:<user>`.
     FileUsage,
-    /// Name of an external issuer's user, `n:<hash>`. Since level 3.
+    /// Name of an external issuer's user, `n:<hash>`.
     NameRecord,
-    /// Invitations of the operators, `o:invitations`. Since level 3.
+    /// Invitations of the operators, `o:invitations`.
     Operators,
-    /// Kept invitations of a user to MLS groups, `i:<user>`. Since level 5.
+    /// Kept invitations of a user to MLS groups, `i:<user>`.
     KeptInvitations,
 }
 

@@ -11,9 +11,12 @@
 //! same state from the same log, also while they run different programs. So each shard has a level
 //! in its replicated state, and a newer program follows the old rules until the shard rises.
 //!
+//! A program reads all levels from [`READABLE`] on, and serves those from [`FLOOR`] on. A shard below
+//! the floor rises to it before it serves (`migration.rs`).
+//!
 //! # From a new program to a new level
 //!
-//! 1. **Each node reports its range.** The range goes from [`OLDEST`] to [`NEWEST`], or to
+//! 1. **Each node reports its range.** The range goes from [`FLOOR`] to [`NEWEST`], or to
 //!    `cluster.level_max` if that is lower. It is among the facts of a node
 //!    (`router/node_admission.rs`). Nodes without a common level do not work together
 //!    (`facts/rules.rs`).
@@ -23,7 +26,7 @@
 //!    have known the level for [`STEADY`]. The node can hold the rise back, or hurry it ([`Rise`]).
 //!    A shard without any command rises at once.
 //! 4. **All replicas apply `Command::Level`** (`shard/state.rs`), and keep the level in the shard's
-//!    head (`shard/head.rs`). Later commands get it as `Now::level` (`mailbox/rules.rs`).
+//!    head (`shard/head.rs`). Later commands get it as `Now::level` (`features/now.rs`).
 //! 5. **New data has the new format**: log entries (`shard/command.rs`), shard heads, and mailbox
 //!    heads (`mailbox/checkpoint.rs`). Old data stays readable and is not converted in advance.
 //!
@@ -32,100 +35,34 @@
 //!
 //! # While levels differ
 //!
-//! - A leader proposes only commands that the level of its shard knows. It converts a request to an
-//!   older form or refuses it (`features/change.rs`, `message/content.rs`).
-//! - Shards rise one by one. A shard that receives an envelope of a higher level rises first
-//!   (`shard/leader/mod.rs`).
-//! - A node that has reported an older level gets no packet of a newer one
-//!   ([`KnownLevels::may_know`], `router/leader_requests.rs`, `shard/worker/signals.rs`).
+//! - A request above the level of its shard is refused with `Upgrading` (`shard/leader/questions.rs`).
+//! - A node that has reported an older level gets no request of a newer one
+//!   ([`KnownLevels::may_know`], `router/leader_requests.rs`).
 //! - A program that finds data of an unknown level stops with [`UnknownLevel`], which names the
 //!   version to install. Such data does not count as damaged (`store/error.rs`,
 //!   `shard/worker/checkpoint.rs`). So a return to the older program is possible only
 //!   before the rise.
 //!
-//! # The levels
-//!
-//! **Level 1** has the rules and formats of release 0.1.0, commit 786f994. Its data names no level.
-//!
-//! **Level 2** changes these rules and formats:
-//!
-//! - The expiry clock counts elapsed time (`shard/expiry_clock.rs`). Accepted times follow a clock
-//!   that is set back.
-//! - A full outbox refuses changes of a group's members. Large groups send silent messages as
-//!   copies. Groups have links, and can let only admins post.
-//! - Reading on one device is in the log for the others. Messages can be erased, and disappear.
-//! - A user without a password can get one. Erased users of an issuer keep their mark.
-//! - Devices have push subscriptions, receive signals, and have keys for encryption.
-//! - The cluster map can change.
-//! - Batches, shard heads and mailbox heads begin with their level.
-//!
-//! **Level 3** gives each device a long-lived key package, and each account a share of the others.
-//! Each shard stores a [directory](crate::directory) of its accounts.
-//! Mailboxes count the storage of accounts and the room of strangers (`mailbox/shares/mod.rs`).
-//! Checkpoints continue during a transfer (`shard/worker/transfer.rs`).
-//! Name records store the readable names of an external issuer's users.
-//! Operators change groups, and groups store the times of removals (`features/groups/removals.rs`).
-//! Files have uploaders (`features/uploaders/mod.rs`), and deleted files leave tombstones.
-//! The files of an account have a total (`features/uploaders/usage.rs`).
-//! The cluster map can have zones (`map/encoding.rs`).
-//! Mailboxes store passkeys, reset links and invitations (`features/sign_in/mod.rs`).
-//! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).
-//! Sealed runs of ledgers and `cid`s have summaries with filters (`mailbox/paged_queue/mod.rs`).
-//! Mailboxes store more privacy settings, and withhold receipts (`features/settings/mod.rs`).
-//! Mailboxes store muted conversations (`features/settings/mutes.rs`).
-//! Groups store the block lists that come with receipts (`features/groups/blocks.rs`).
-//! Silent messages make no contact (`features/contacts/mod.rs`).
-//! The head of a shard has registers (`register.rs`).
-//! Mailboxes store reports to the operator (`features/reports/mod.rs`).
-//! Mailboxes store attachments instead of signs of life (`features/devices/last_seen.rs`).
-//! Key directories store spare keys and backups (`features/keys/recovery.rs`).
-//! Checkpoints store when each mailbox is due (`shard/state/schedule.rs`).
-//!
-//! **Level 4** lets groups record their first encrypted message (`features/groups/encryption.rs`).
-//! Key directories keep each head of a backup that a spare key loses
-//! (`features/keys/recovery.rs`).
-//! The owner can undo the steps of older tokens (`features/standing/mod.rs`,
-//! `features/keys/provisional.rs`). Operators revoke the invitations of locked accounts.
-//! One of a user's sessions can have a lease on `cid`s (`shard/leader/cid_leases.rs`).
-//! Accounts can be bots (`features/bots/mod.rs`, `features/groups/bots.rs`).
-//! Key directories store the format of each upload (`features/keys/mod.rs`).
-//! Blocked senders get the receipts of the other members (`features/groups/blocks.rs`).
-//!
-//! **Level 5** lets receipts name the messages that expired (`features/gaps/mod.rs`,
-//! `features/groups/expired.rs`). Mailboxes record the newest dropped message of each conversation.
-//! Invitations to MLS groups outlast their messages (`mailbox/kept_invitations.rs`).
-//! Key directories keep ended chains (`features/keys/ended.rs`).
-//! Silent devices keep their push subscriptions (`features/devices/dormant.rs`).
-//!
-//! **Level 6** lets large groups send silent messages as references (`mailbox/groups.rs`).
-//! Checkpoints store memberships, undelivered group messages and the members of a group as lists
-//! (`mailbox/groups/memberships/stored_form.rs`, `mailbox/checkpoint/group_lists.rs`).
-//! They write only the changed sections of a head (`mailbox/checkpoint/sectioned_head.rs`).
-//! Mailboxes record dropped erasures and group changes (`features/gaps/mod.rs`).
-//! A user's mailbox records its earlier epochs (`features/forks.rs`).
-//! Admins can keep timers, pins and calls for themselves, and a group's link can end and create accounts
-//! (`features/groups/access.rs`, `features/groups/link_terms.rs`). Both changes are entries.
-//! Receipts name the messages from before all other members (`features/groups/receipts.rs`).
-//! Mentions and replies can pass a mute (`features/settings/mutes.rs`, `features/own_messages.rs`).
-//! Mailboxes record which browsers report their looks (`features/push/mod.rs`).
-//!
 //! # Adding a level
 //!
-//! - Raise [`NEWEST`], and describe the level above. Name its features for operators in
-//!   `src/admin/next_level.rs` of the server crate.
+//! - Raise [`NEWEST`]. Name its features for operators in `src/admin/next_level.rs` of the server
+//!   crate.
 //! - Read every known format. Write the format of the shard's level.
 //! - Enums grow at their end. A stored struct never changes: its successor is a new struct.
-//! - A changed rule or limit is a branch on `now.level`.
+//! - A changed rule or limit is a row in `migration.rs`, and a branch on `now.level`.
+//! - Shards rise one by one. A shard must rise before it applies a new kind of envelope
+//!   (`ShardLeader::envelopes`).
 //! - Record the samples of the level at its release. `actors/tests/levels` replays those of all
 //!   released levels, and `tests/upgrades` upgrades a running cluster.
+//! - After the release, raise [`FLOOR`] to it, and delete the code that serves the level before.
 //!
 //! # Format
 //!
 //! ```text
-//! data of level 2 and higher:   level u8 | version of the writing program, 3 × u8 | bincode
-//! data of level 1:              bincode
+//! data:                 level u8 | version of the writing program, 3 × u8 | bincode
+//! data of `READABLE`:   bincode
 //! ```
-//! The first byte distinguishes the two. Data of level 1 begins with a time in milliseconds or with
+//! The first byte distinguishes the two. The oldest data begins with a time in milliseconds or with
 //! a ULID, so its first byte is 0 or at least 251. The version tells an older program which one it
 //! lacks.
 
@@ -138,15 +75,16 @@ use serde::Serialize;
 use crate::codec;
 pub use crate::codec::{UnknownLevel, Version};
 use crate::ids::NodeId;
-use crate::mutant::{Mutant, is_planted};
 
-/// Oldest level that this program reads and follows.
-pub const OLDEST: u8 = 1;
+/// Oldest level that this program reads. Its data has no header, and each log begins with its rules.
+pub const READABLE: u8 = 1;
+/// Oldest level that this program serves: the newest one of the previous release.
+pub const FLOOR: u8 = 6;
 /// Newest level that this program knows.
 pub const NEWEST: u8 = 6;
 
 /// Environment variable of debug builds: newest level that the program knows. With it, a program
-/// acts like an older one in tests.
+/// refuses newer data like an older one.
 #[cfg(debug_assertions)]
 const PRETEND: &str = "ROOKERY_LEVEL_NEWEST";
 
@@ -154,25 +92,15 @@ const PRETEND: &str = "ROOKERY_LEVEL_NEWEST";
 #[cfg(debug_assertions)]
 const STEADY_MS: &str = "ROOKERY_LEVEL_STEADY_MS";
 
-#[cfg(debug_assertions)]
-thread_local! {
-    static PRETENDED: std::cell::Cell<u8> = std::cell::Cell::new({
-        let value = std::env::var(PRETEND).ok().and_then(|value| value.parse().ok());
-        value.map_or(NEWEST, |newest: u8| newest.clamp(OLDEST, NEWEST))
-    });
-}
-
-/// Lets this thread act like a program that knows levels up to `newest`.
-#[cfg(debug_assertions)]
-pub fn pretend(newest: u8) {
-    PRETENDED.set(newest.clamp(OLDEST, NEWEST));
-}
-
 /// Returns the newest level that this program knows.
 #[cfg(debug_assertions)]
 #[must_use]
 pub fn newest() -> u8 {
-    PRETENDED.get()
+    static PRETENDED: std::sync::LazyLock<u8> = std::sync::LazyLock::new(|| {
+        let value = std::env::var(PRETEND).ok().and_then(|value| value.parse().ok());
+        value.map_or(NEWEST, |newest: u8| newest.min(NEWEST))
+    });
+    *PRETENDED
 }
 
 /// Returns the newest level that this program knows.
@@ -183,7 +111,7 @@ pub const fn newest() -> u8 {
 }
 
 /// First level whose data begins with its level.
-const FIRST_WRITTEN: u8 = 2;
+const FIRST_WRITTEN: u8 = READABLE + 1;
 /// Highest possible level. The encoding of a time or an id can begin with any higher byte.
 pub const LAST: u8 = 250;
 const HEADER_BYTES: usize = 4;
@@ -200,12 +128,10 @@ fn steady() -> Duration {
     STEADY
 }
 
-/// Encodes a value in the format of a level.
+/// Encodes a value with the header of a level.
 #[must_use]
 pub fn encode<T: Serialize>(level: u8, value: &T) -> Vec<u8> {
-    if level < FIRST_WRITTEN {
-        return codec::encode(value);
-    }
+    debug_assert!(level >= FIRST_WRITTEN);
     let [major, minor, patch] = Version::CURRENT.0;
     codec::encode_after(&[level, major, minor, patch], value)
 }
@@ -226,7 +152,7 @@ pub fn read(bytes: &[u8]) -> Result<Payload<'_>, UnknownLevel> {
             known(*level, Version(*version))?;
             Ok(Payload { level: *level, bytes })
         }
-        _ => Ok(Payload { level: OLDEST, bytes }),
+        _ => Ok(Payload { level: READABLE, bytes }),
     }
 }
 
@@ -285,16 +211,9 @@ impl KnownLevels {
     #[must_use]
     pub fn new(max: u8, others: impl IntoIterator<Item = NodeId>) -> Self {
         let others = others.into_iter().map(|node| (node, None)).collect();
-        let newest = newest().min(max.max(OLDEST));
+        let newest = newest().min(max.max(FLOOR));
         let (since, steady, rise) = (Duration::ZERO, steady(), Rise::WhenSteady);
         Self(Arc::new(Mutex::new(Reports { newest, others, since, steady, rise })))
-    }
-
-    /// Replaces `STEADY`, for simulations.
-    #[must_use]
-    pub fn steady_after(self, steady: Duration) -> Self {
-        self.known().steady = steady;
-        self
     }
 
     /// Sets the time at which the shards that this node leads rise.
@@ -360,20 +279,19 @@ impl KnownLevels {
         }
     }
 
-    /// Returns the newest level that all nodes know, if a shard that has level `level` may rise to it
-    /// now. A shard without any command rises at once, because no older program has data in it.
+    /// Returns the level to which a shard that has level `level` may rise now: the newest one that
+    /// all nodes know, or else the floor. A shard without any command rises at once, because no
+    /// older program has data in it.
     #[must_use]
     pub fn next(&self, level: u8, is_new: bool, now: Duration) -> Option<u8> {
         let known = self.known();
-        if is_planted(Mutant::RisesEarly) {
-            return Some(known.newest).filter(|newest| *newest > level);
-        }
         let is_due = match known.rise {
             Rise::Held => false,
             Rise::WhenSteady => now.saturating_sub(known.since) >= known.steady,
             Rise::AtOnce => true,
         };
-        known.common().filter(|common| *common > level && (is_new || is_due))
+        let common = known.common().filter(|_| is_new || is_due);
+        Some(common.unwrap_or(FLOOR).max(FLOOR)).filter(|next| *next > level)
     }
 }
 
@@ -384,7 +302,7 @@ mod tests {
     #[test]
     fn data_of_a_newer_program_is_recognised_and_names_its_version() {
         let value = (1_767_225_600_000_u64, "hi".to_owned());
-        for level in [OLDEST, NEWEST] {
+        for level in [FIRST_WRITTEN, NEWEST] {
             let bytes = encode(level, &value);
             let written = read(&bytes).unwrap();
             assert_eq!((written.level, codec::decode(written.bytes)), (level, Ok(value.clone())));
@@ -403,56 +321,70 @@ mod tests {
         for ms in [0, 251, 70_000, 1 << 33, 1_767_225_600_000, u64::MAX] {
             let bytes = codec::encode(&(Timestamp(ms), 5_u64, 5_u64, 5_u64));
             let written = read(&bytes).unwrap();
-            assert_eq!((written.level, written.bytes), (OLDEST, &bytes[..]), "{ms}");
+            assert_eq!((written.level, written.bytes), (READABLE, &bytes[..]), "{ms}");
         }
         for (ms, random) in [(1_767_225_600_000, 0), (1_767_225_600_000, u128::MAX), (1, 1)] {
             let bytes = codec::encode(&Epoch::new(Timestamp(ms), random));
             let written = read(&bytes).unwrap();
-            assert_eq!((written.level, written.bytes), (OLDEST, &bytes[..]), "{ms}");
+            assert_eq!((written.level, written.bytes), (READABLE, &bytes[..]), "{ms}");
         }
+    }
+
+    const NEXT: u8 = FLOOR + 1;
+
+    /// Returns the record of a node whose program knows the level after the floor.
+    fn knowing_next(others: impl IntoIterator<Item = NodeId>) -> KnownLevels {
+        let levels = KnownLevels::new(NEWEST, others);
+        levels.known().newest = NEXT;
+        levels
+    }
+
+    #[test]
+    fn a_shard_rises_to_the_floor_without_a_wait_and_without_the_other_nodes() {
+        let levels = knowing_next([NodeId(2)]);
+        levels.set_rise(Rise::Held);
+        for level in READABLE..FLOOR {
+            assert_eq!(levels.next(level, false, Duration::ZERO), Some(FLOOR));
+        }
+        levels.reported(NodeId(2), NEXT, Duration::ZERO);
+        assert_eq!(levels.next(READABLE, false, STEADY), Some(FLOOR), "and no further");
+        assert_eq!(levels.next(READABLE, true, Duration::ZERO), Some(NEXT), "unless it is new");
     }
 
     #[test]
     fn a_shard_rises_when_all_nodes_have_known_the_level_for_a_while() {
         let at = Duration::from_secs;
-        let levels = KnownLevels::new(NEWEST, [NodeId(2), NodeId(3)]);
-        assert_eq!(levels.next(1, true, at(9_000)), None, "no other node has reported");
-        levels.reported(NodeId(2), NEWEST, at(10));
-        levels.reported(NodeId(3), 1, at(10));
-        assert_eq!(levels.next(1, false, at(9_000)), None, "one node knows only level 1");
-        levels.reported(NodeId(3), NEWEST, at(10_000));
-        assert_eq!(levels.next(1, true, at(10_000)), Some(NEWEST), "a new shard rises at once");
-        assert_eq!(levels.next(1, false, at(10_599)), None);
-        assert_eq!(levels.next(1, false, at(10_600)), Some(NEWEST));
-        assert_eq!(levels.next(NEWEST, false, at(10_600)), None, "this is the newest level");
+        let levels = knowing_next([NodeId(2), NodeId(3)]);
+        assert_eq!(levels.next(FLOOR, false, at(9_000)), None, "no other node has reported");
+        levels.reported(NodeId(2), NEXT, at(10));
+        levels.reported(NodeId(3), FLOOR, at(10));
+        assert_eq!(levels.next(FLOOR, false, at(9_000)), None, "one node knows only the floor");
+        levels.reported(NodeId(3), NEXT, at(10_000));
+        assert_eq!(levels.next(FLOOR, false, at(10_599)), None);
+        assert_eq!(levels.next(FLOOR, false, at(10_600)), Some(NEXT));
+        assert_eq!(levels.next(NEXT, false, at(10_600)), None, "this is the newest level");
         levels.lost(NodeId(2), at(10_700));
-        assert_eq!(levels.next(1, true, at(20_000)), None, "a node is unreachable");
-        levels.reported(NodeId(2), NEWEST, at(20_000));
-        assert_eq!(levels.next(1, false, at(20_599)), None, "the time begins again");
-        assert_eq!(levels.next(1, false, at(20_600)), Some(NEWEST));
+        assert_eq!(levels.next(FLOOR, false, at(20_000)), None, "a node is unreachable");
+        levels.reported(NodeId(2), NEXT, at(20_000));
+        assert_eq!(levels.next(FLOOR, false, at(20_599)), None, "the time begins again");
+        assert_eq!(levels.next(FLOOR, false, at(20_600)), Some(NEXT));
     }
 
     #[test]
     fn a_held_level_waits_and_a_hurried_one_still_needs_all_nodes() {
-        let levels = KnownLevels::new(NEWEST, [NodeId(2)]);
+        let levels = knowing_next([NodeId(2)]);
         levels.set_rise(Rise::AtOnce);
-        assert_eq!(levels.next(1, false, Duration::ZERO), None);
-        levels.reported(NodeId(2), NEWEST, Duration::ZERO);
-        assert_eq!(levels.next(1, false, Duration::ZERO), Some(NEWEST));
+        assert_eq!(levels.next(FLOOR, false, Duration::ZERO), None);
+        levels.reported(NodeId(2), NEXT, Duration::ZERO);
+        assert_eq!(levels.next(FLOOR, false, Duration::ZERO), Some(NEXT));
         levels.set_rise(Rise::Held);
-        assert_eq!(levels.next(1, false, STEADY * 9), None);
-        assert_eq!(
-            levels.next(1, true, Duration::ZERO),
-            Some(NEWEST),
-            "a new shard has no way back"
-        );
+        assert_eq!(levels.next(FLOOR, false, STEADY * 9), None);
     }
 
     #[test]
     fn a_node_alone_rises_after_a_while() {
-        let levels = KnownLevels::new(NEWEST, []);
-        assert_eq!(levels.next(1, true, Duration::ZERO), Some(NEWEST));
-        assert_eq!(levels.next(1, false, STEADY - Duration::from_secs(1)), None);
-        assert_eq!(levels.next(1, false, STEADY), Some(NEWEST));
+        let levels = knowing_next([]);
+        assert_eq!(levels.next(FLOOR, false, STEADY - Duration::from_secs(1)), None);
+        assert_eq!(levels.next(FLOOR, false, STEADY), Some(NEXT));
     }
 }

@@ -90,6 +90,7 @@
 //! | [`fitness`], [`disk_waits`] | detection of nodes that run, but work badly |
 //! | [`map`], [`placement`] | nodes of the cluster, and the nodes of each shard and of each file |
 //! | [`message`] | data types of messages between users |
+//! | `migration` | rules of old levels, and the rise from them |
 //! | [`level`] | versions of replicated rules and stored formats |
 //! | [`codec`], [`clock`] | binary encoding, and the system's clocks |
 //! | [`ids`], [`inbox`] | identifiers, and channels from any thread to a session |
@@ -134,6 +135,7 @@ pub mod level;
 pub mod mailbox;
 pub mod map;
 pub mod message;
+mod migration;
 pub mod mutant;
 pub mod node;
 pub mod packet;

@@ -15,7 +15,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use content::{Content, Extra, TTL_S};
-pub(crate) use entry::SILENT_REFERENCES_LEVEL;
 pub use entry::{Entry, EntryKind, EntryMark, REFERENCES_MAX};
 pub use erasure::ErasureTarget;
 pub use limit::Limit;

@@ -20,7 +20,6 @@ pub use entry_fan_out::Push;
 pub use envelope::{Envelope, EnvelopeKind};
 pub use group_messages::{Fetch, FetchReply};
 pub use heartbeat::{Beat, ShardHealth};
-pub(crate) use presence::ATTENTION_LEVEL;
 pub use presence::{AttentionReport, Presence, PresenceRequest, Typing};
 pub use profiles::{ProfileChange, ProfilesRequest};
 pub use questions::*;
@@ -200,14 +199,14 @@ pub enum ShardRequest {
         /// Accepted messages whose copies have not reached the session.
         copies: Vec<CidUse>,
     },
-    /// Own mailbox: answer to `ShardEvent::LeaseRecalled`, or a holder closes. Since level 4.
+    /// Own mailbox: answer to `ShardEvent::LeaseRecalled`, or a holder closes.
     ReturnLease {
         /// Sent messages whose copies have not reached the session.
         in_flight: Vec<CidUse>,
     },
-    /// Own mailbox: whether a person attends to the client. Since level 5.
+    /// Own mailbox: whether a person attends to the client.
     Attention(AttentionReport),
-    /// Own mailbox: the client has received an urgent signal. Since level 5.
+    /// Own mailbox: the client has received an urgent signal.
     ConfirmRing {
         /// Id of the signal.
         id: u64,
@@ -224,7 +223,7 @@ pub enum Start {
     /// The session attaches again, for example after a failover. All entries up to this position
     /// were already sent to the client.
     Continue(Resume),
-    /// Like `Resume`, with the mark of the entry. A wrong mark acknowledges nothing. Since level 5.
+    /// Like `Resume`, with the mark of the entry. A wrong mark acknowledges nothing.
     Marked(Resume, EntryMark),
 }
 
@@ -359,20 +358,20 @@ pub enum ShardEvent {
         /// Ticket that the answer repeats.
         ticket: u64,
     },
-    /// A user sends a signal. Since level 2.
+    /// A user sends a signal.
     Signal(Box<Signal>),
-    /// The device must erase its data. Since level 4.
+    /// The device must erase its data.
     Erase,
-    /// For [`CID_LEASE`], the session may use `cid`s as if it were the only one. Since level 4.
+    /// For [`CID_LEASE`], the session may use `cid`s as if it were the only one.
     Lease {
         /// Generation of the attachment, with which the lease ends.
         generation: u32,
         /// Short hashes of the `cid`s in use that the log does not have yet.
         pending: Vec<u32>,
     },
-    /// The lease has ended. The session answers with `ShardRequest::ReturnLease`. Since level 4.
+    /// The lease has ended. The session answers with `ShardRequest::ReturnLease`.
     LeaseRecalled,
-    /// Hash of a watched user's profile, as the session's user may see it. Since level 5.
+    /// Hash of a watched user's profile, as the session's user may see it.
     ProfileTag(UserId, u32),
 }
 
@@ -387,6 +386,6 @@ pub enum DetachReason {
     Revoked,
     /// The shard leader lost its state of the session, because an actor crashed. Attach again.
     Lost,
-    /// The device must erase its data. Since level 4.
+    /// The device must erase its data.
     Erased,
 }

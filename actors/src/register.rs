@@ -15,8 +15,6 @@ use crate::ids::ShardId;
 
 /// Shard that stores the registers.
 pub const SHARD: ShardId = ShardId(0);
-/// First level with registers.
-pub const LEVEL: u8 = 3;
 /// Maximum size of a key and its value together, in bytes. Each checkpoint contains all registers.
 pub const BYTES_MAX: usize = 32 << 10;
 /// Maximum number of registers: more than two for each node of the largest cluster.

@@ -18,8 +18,8 @@ use actors::mailbox::rules::{Mailbox, Now, Policy};
 use actors::message::access::Grant;
 use actors::message::{Accepted, Content, Entry, EntryKind, Extra, Position, Resumed, Send};
 use actors::packet::{
-    Answer, Envelope, EnvelopeKind, LeaderRequest, Packet, Question, ShardEvent, ShardRequest,
-    Start, StreamPosition,
+    Answer, Cost, Envelope, EnvelopeKind, LeaderRequest, Packet, Question, Reserved, ShardEvent,
+    ShardRequest, Start, StreamPosition, Verdict,
 };
 use actors::session::{Identity, Output, RequestRef, Session};
 use actors::shard::state::{Batch, Command, State};
@@ -192,7 +192,9 @@ fn no_cids(out: &[Output]) -> Option<ShardEvent> {
             ask: ShardRequest::Question { request, question: Question::Reserve { claims, .. } },
             ..
         }) => {
-            let answer = Answer::Cids { taken: vec![false; claims.len()], all: Some(Vec::new()) };
+            let (verdicts, all) = (vec![Verdict::Granted; claims.len()], Some(Vec::new()));
+            let reserved = Reserved { verdicts, all, credit: Cost::CREDIT_MAX };
+            let answer = Answer::Reserved(Box::new(reserved));
             Some(ShardEvent::Answer { request: *request, answer: Ok(answer) })
         }
         _ => None,

@@ -42,18 +42,15 @@ impl Accounts {
         }
     }
 
-    /// Like `find_bot`, for steps that also work at older levels, which have no bots.
+    /// Like `find_bot`, without the rest of the account.
     pub(crate) async fn bot(&self, user: &UserId) -> Result<Option<Bot>, Refusal> {
-        match self.find_bot(user).await {
-            Err(Refusal::Upgrading) => Ok(None),
-            found => Ok(found?.map(|found| found.bot)),
-        }
+        Ok(self.find_bot(user).await?.map(|found| found.bot))
     }
 
     /// Returns the bots of an owner, the oldest first.
     pub(crate) async fn bots_of(&self, owner: &UserId) -> Result<Vec<FoundBot>, Refusal> {
         let owned = match self.ask(owner, GetBots).await {
-            Err(Refusal::NotFound | Refusal::Upgrading) => return Ok(Vec::new()),
+            Err(Refusal::NotFound) => return Ok(Vec::new()),
             account => account?.bots.owned,
         };
         let found = try_join_all(owned.iter().map(|name| self.find_bot(&name.user))).await?;

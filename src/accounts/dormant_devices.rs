@@ -7,10 +7,10 @@ use actors::packet::{ListDormantDevices, Subscribe};
 use super::Accounts;
 
 impl Accounts {
-    /// Returns the dormant devices of a user. Empty without a mailbox, or with an older leader.
+    /// Returns the dormant devices of a user. Empty without a mailbox.
     pub(crate) async fn dormant_devices(&self, user: &UserId) -> Result<Vec<DeviceInfo>, Refusal> {
         match self.ask(user, ListDormantDevices).await {
-            Err(Refusal::NotFound | Refusal::Upgrading) => Ok(Vec::new()),
+            Err(Refusal::NotFound) => Ok(Vec::new()),
             devices => devices,
         }
     }

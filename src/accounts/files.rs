@@ -69,26 +69,15 @@ pub enum FileState {
 }
 
 impl Accounts {
-    /// Changes the total size of a user's files. Older levels have no total.
+    /// Changes the total size of a user's files.
     pub(crate) async fn charge_file(&self, user: &UserId, charge: Charge) -> Result<(), Refusal> {
-        match self.ask(user, ChargeFile { charge: Box::new(charge) }).await {
-            Err(Refusal::Upgrading) => Ok(()),
-            charged => charged,
-        }
+        self.ask(user, ChargeFile { charge: Box::new(charge) }).await
     }
 
     /// Returns the uploaders of a file, if it has a record.
     pub(crate) async fn uploaders(&self, id: &FileId) -> Result<Option<Uploaders>, Refusal> {
         let found = self.records(id.prefix(), GetUploaders { file: (*id).into() }).await?.pop();
         Ok(found.map(|(_, record)| record))
-    }
-
-    /// Returns whether the shard for a file has the level to record uploaders.
-    pub(crate) async fn records_uploaders(&self, id: &FileId) -> Result<bool, Refusal> {
-        match self.find(&id.prefix(), GetUploaders { file: (*id).into() }).await {
-            Err(Refusal::Upgrading) => Ok(false),
-            found => found.map(|_| true),
-        }
     }
 
     /// Changes the uploaders of a file. Returns them, if the file has a record.
@@ -183,13 +172,13 @@ impl Accounts {
         Ok(FileState::Deleted)
     }
 
-    /// Asks a table of uploaders. It has no records before its first file, and at an older level.
+    /// Asks a table of uploaders. It has no records before its first file.
     async fn records<R>(&self, prefix: u16, request: R) -> Result<R::Reply, Refusal>
     where
         R: Wire<Owner: Address<Subject = u16>, Reply: Default>,
     {
         match self.ask(&prefix, request).await {
-            Err(Refusal::NotFound | Refusal::Upgrading) => Ok(Default::default()),
+            Err(Refusal::NotFound) => Ok(Default::default()),
             records => records,
         }
     }

@@ -52,7 +52,7 @@ impl Accounts {
 
     async fn end_own_link(&self, group: &GroupId, user: &UserId) -> Result<(), Refusal> {
         let link = match self.ask(group, GetGroupLink).await {
-            Err(Refusal::NotFound | Refusal::Upgrading) => None,
+            Err(Refusal::NotFound) => None,
             found => found?.1,
         };
         match link.is_some_and(|link| link.creates_accounts && link.by.as_ref() == Some(user)) {

@@ -61,10 +61,7 @@ impl<'a> FoundInvitation<'a> {
         group: GroupId,
         hash: LinkHash,
     ) -> Result<Self, Refusal> {
-        let (title, link) = match accounts.find_group_link(&group, hash).await {
-            Err(Refusal::Upgrading) => Err(Refusal::NotFound),
-            found => found,
-        }?;
+        let (title, link) = accounts.find_group_link(&group, hash).await?;
         let inviter = accounts.link_inviter(&link).await?.zip(link.expires_at);
         let (owner, expires_at) = inviter.ok_or(Refused::UnknownLink)?;
         let invitation = Invitation {
@@ -141,10 +138,7 @@ impl<'a> FoundInvitation<'a> {
     /// Records the inviter in an account that this invitation has created.
     pub(crate) async fn record_inviter(&self, user: &UserId) -> Result<(), Refusal> {
         let call = standing::Call::Inviter(self.owner.clone());
-        match self.accounts.change_standing(user, call).await {
-            Err(Refusal::Upgrading) => Ok(()),
-            recorded => recorded,
-        }
+        self.accounts.change_standing(user, call).await
     }
 
     /// Returns whether this invitation has created an account.

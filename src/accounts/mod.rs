@@ -95,12 +95,9 @@ impl Accounts {
         reply
     }
 
-    /// Returns the directory entry of a user. `None` without a mailbox, or with an older leader.
+    /// Returns the directory entry of a user. `None` without a mailbox.
     pub(crate) async fn entry(&self, user: &UserId) -> Result<Option<directory::Entry>, Refusal> {
-        match self.find(user, GetEntry).await {
-            Err(Refusal::Upgrading) => Ok(None),
-            entry => Ok(entry?.map(|entry| *entry)),
-        }
+        Ok(self.find(user, GetEntry).await?.map(|entry| *entry))
     }
 
     /// Finds a message in the log of a user.

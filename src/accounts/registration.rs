@@ -26,7 +26,7 @@ pub(crate) enum NotRegistered {
 }
 
 impl Accounts {
-    /// Creates an account with a password hash, in the way that shards of all levels know.
+    /// Creates an account with a password hash.
     pub(crate) async fn create_with_password(
         &self,
         user: &UserId,

@@ -10,8 +10,8 @@ use actors::message::sign_in::{Attempt, Credential};
 use actors::message::standing::{Call, Standing};
 use actors::message::{self, Content, Extra, Refusal, group};
 use actors::packet::{
-    ChangeGroup, ChangeProvisional, ChangeStanding, GetGroup, GetProvisional, GetRecovery,
-    GetStanding, ListGroups,
+    ChangeGroup, ChangeProvisional, ChangeStanding, GetGroup, GetProvisional, GetStanding,
+    ListGroups,
 };
 use futures_util::future::try_join_all;
 use rand::Rng;
@@ -22,27 +22,20 @@ use super::{AT_ONCE, Accounts};
 const NOTICE: &str = ".account";
 
 impl Accounts {
-    /// Returns the standing of a user. It is empty without a mailbox, and at an older level.
+    /// Returns the standing of a user. It is empty without a mailbox.
     pub(crate) async fn standing(&self, user: &UserId) -> Result<Box<Standing>, Refusal> {
         match self.ask(user, GetStanding).await {
-            Err(Refusal::NotFound | Refusal::Gone | Refusal::Upgrading) => Ok(Box::default()),
+            Err(Refusal::NotFound | Refusal::Gone) => Ok(Box::default()),
             standing => standing,
         }
     }
 
-    /// Returns the chain of a user with its provisional keys, of which level 3 has none. `None` at
-    /// a level without spare keys.
+    /// Returns the chain of a user with its provisional keys.
     pub(crate) async fn provisional(
         &self,
         user: &UserId,
-    ) -> Result<Option<(Present, Provisional)>, Refusal> {
-        match self.ask(user, GetProvisional).await {
-            Err(Refusal::Upgrading) => match self.ask(user, GetRecovery).await {
-                Err(Refusal::Upgrading) => Ok(None),
-                present => Ok(Some((present?, Provisional::default()))),
-            },
-            both => Ok(Some(*both?)),
-        }
+    ) -> Result<(Present, Provisional), Refusal> {
+        Ok(*self.ask(user, GetProvisional).await?)
     }
 
     pub(crate) async fn change_standing(&self, user: &UserId, call: Call) -> Result<(), Refusal> {

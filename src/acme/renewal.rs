@@ -23,8 +23,6 @@ use super::store::Store;
 const READ_EVERY: Duration = Duration::from_secs(10);
 /// The same during the order of another node, and while the cluster refuses a request.
 const READ_SOON: Duration = Duration::from_millis(500);
-/// Time after the start in which a new cluster reaches its level.
-const LEVEL_WITHIN: Duration = Duration::from_secs(10);
 
 /// Certificate for one name.
 pub(super) struct Renewal {
@@ -233,16 +231,11 @@ impl Renewal {
 
     /// Shows a refusal of the cluster in the status, if it delays an order.
     fn note_refusal(&self, store: &Store, refusal: Refusal) {
-        let reason = match refusal {
-            // Another node has written first.
-            Refusal::Conflict => return,
-            Refusal::Upgrading if store.router.running() < LEVEL_WITHIN => return,
-            Refusal::Upgrading => {
-                "[acme] needs level 3, which begins after all nodes have run this version for \
-                 ten minutes, unless `cluster.level_max` is lower"
-            }
-            _ => "shard 0 is unavailable; start a majority of the nodes",
-        };
+        // Another node has written first.
+        if refusal == Refusal::Conflict {
+            return;
+        }
+        let reason = "shard 0 is unavailable; start a majority of the nodes";
         let (now, mut state) = (store.router.agreed(), self.state());
         let is_due = |used: &Certificate| rules::renewal_time(used.start, used.end) <= now;
         if state.certificate.as_ref().is_none_or(is_due) && state.error.as_deref() != Some(reason) {

@@ -10,7 +10,6 @@ use std::time::Duration;
 use actors::clock;
 use actors::files;
 use actors::ids::{Incarnation, ShardId, Timestamp};
-use actors::message::Refusal;
 use actors::packet::backup::Request;
 use actors::router::Router as Cluster;
 use actors::store::{self, IncarnationStore};
@@ -230,11 +229,6 @@ async fn step(
     }
     match backups.cluster.backup_step(ShardId(shard), request, ANSWER_WITHIN).await {
         Ok(reply) => Ok(reply.encode()),
-        Err(Refusal::Upgrading) => {
-            let detail = "a node runs a version without backups; upgrade all nodes first, or stop \
-                          them and use `rookery archive`";
-            Err(Problem::new(Code::Conflict, detail))
-        }
         Err(_) => {
             let detail = format!("shard {shard} has no leader; run `rookery status`");
             Err(Problem::new(Code::Unavailable, detail))

@@ -262,7 +262,6 @@ pub fn needed(view: &ClusterView, node: &str) -> Option<(String, String)> {
     let reason =
         format!("without node {node}, {} of {of} shards would have no majority", lost.len());
     let has_few = |shard: &ShardView| shard.replicas.len() < 3 && lost.contains(&shard.shard);
-    // Beside an earlier release, an unfit node seems to be drained.
     let is_drained = |other: &&NodeView| {
         other.name != node && other.state == NodeState::Draining && other.unfit.is_none()
     };

@@ -78,9 +78,6 @@ pub(super) fn restore_id(cluster: &Router) -> Option<String> {
 fn problem(refusal: Refusal) -> Problem {
     let (code, detail) = match refusal {
         Refusal::MailboxFull => (Code::BadRequest, "the settings are too large; check the values"),
-        Refusal::Upgrading => {
-            (Code::Unavailable, "the cluster needs level 3; see `rookery status`")
-        }
         _ => (Code::Unavailable, "shard 0 has no leader; see `rookery status`, and try again"),
     };
     Problem::new(code, detail)

@@ -7,10 +7,10 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use actors::clock;
 use actors::ids::Timestamp;
-use actors::level::{self, KnownLevels, Rise};
+use actors::level::{self, FLOOR, KnownLevels, Rise};
 use actors::router::Router as Cluster;
-use actors::{clock, register};
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -29,31 +29,8 @@ const WEEK: Duration = Duration::from_hours(7 * 24);
 /// Time between two looks at the register, while a level waits.
 const EVERY: Duration = Duration::from_secs(5);
 
-/// Features that users and operators lack below each level.
-const FEATURES: [(u8, &[&str]); 5] = [
-    (2, &["encryption", "deletion for everyone", "links of groups", "changes of the nodes"]),
-    (3, &["invitations", "passkeys", "backups of users", "reports", "automatic certificates"]),
-    (4, &["bots", "undoing the steps of a thief"]),
-    (
-        5,
-        &[
-            "notices of expired messages",
-            "keys and notifications for long absences",
-            "renewal after a rollback",
-        ],
-    ),
-    (
-        6,
-        &[
-            "lower disk use for groups",
-            "notices of missed erasures and group changes",
-            "group links for new accounts",
-            "calls, pins and timers for admins only",
-            "notifications of mentions in muted groups",
-            "fewer pushes for phones that are offline",
-        ],
-    ),
-];
+/// Features that users and operators lack below each level after the floor.
+const FEATURES: &[(u8, &[&str])] = &[];
 
 /// Pending level.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -154,13 +131,11 @@ impl NextLevel {
         loop {
             match observed.cluster().level {
                 Some(LevelView { next: None, .. }) => return,
-                Some(LevelView { current: ..register::LEVEL, .. }) => {
-                    self.cluster.levels().set_rise(Rise::WhenSteady);
-                }
+                // The rise to the floor waits for nothing.
+                Some(LevelView { current: ..FLOOR, .. }) | None => {}
                 Some(LevelView { next: Some(next), .. }) => {
                     let _repeated_soon = self.change(next, |_| {}).await;
                 }
-                None => {}
             }
             sleep(clock::until_multiple(EVERY)).await;
         }
@@ -173,7 +148,7 @@ impl NextLevel {
         let features =
             waiting.flat_map(|(_, features)| *features).map(ToString::to_string).collect();
         let wait = *self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        let holds = self.holds && level.current >= register::LEVEL;
+        let holds = self.holds && level.current >= FLOOR;
         let is_held = wait.rise(holds, self.cluster.agreed()) == Rise::Held;
         let held_until = wait.end().filter(|_| is_held).map(|end| end.0);
         Some(NextLevelView { features, is_held, held_until })
@@ -214,9 +189,7 @@ type Shared = (Arc<NextLevel>, Arc<dyn StatusSource>);
     responses((status = 204, description = "The week has restarted, or no level is pending.")),
 )]
 async fn restart(State((watch, observed)): State<Shared>) -> Result<StatusCode, Problem> {
-    if let Some(LevelView { current: register::LEVEL.., next: Some(next), .. }) =
-        observed.cluster().level
-    {
+    if let Some(LevelView { current: FLOOR.., next: Some(next), .. }) = observed.cluster().level {
         watch.change(next, |wait| (wait.since, wait.is_finished) = (None, false)).await?;
     }
     Ok(StatusCode::NO_CONTENT)
@@ -279,6 +252,6 @@ mod tests {
 
     #[test]
     fn each_level_names_its_features() {
-        assert!(FEATURES.iter().map(|(level, _)| *level).eq(level::OLDEST + 1..=level::NEWEST));
+        assert!(FEATURES.iter().map(|(level, _)| *level).eq((FLOOR..=level::NEWEST).skip(1)));
     }
 }

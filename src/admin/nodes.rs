@@ -168,14 +168,6 @@ impl Nodes {
         map.is_first()
             && cluster.serving_leader(map::SHARD).is_some_and(|(_, node)| node == cluster.me())
             && map.nodes.keys().all(|node| zones.of(*node).is_some())
-            && self.require_level(map, map::ZONES_LEVEL).is_ok()
-    }
-
-    /// Refuses a level that a node does not allow.
-    fn require_level(&self, map: &ClusterMap, level: u8) -> Result<(), Problem> {
-        let levels = self.cluster.levels();
-        let is_known = map.nodes.keys().all(|node| levels.may_know(*node, level));
-        if is_known { Ok(()) } else { Err(upgrading(level)) }
     }
 
     /// Begins the addition of a node. A cluster that has shrunk to one copy returns to `copies`.
@@ -190,10 +182,9 @@ impl Nodes {
     /// Begins a change of a map.
     async fn change(&self, map: &ClusterMap, asked: NodesChange) -> Result<PlanView, Problem> {
         let (map, plan) = self.plan(map, asked).await?;
-        let (version, level) = (map.version, map.level());
+        let version = map.version;
         self.cluster.change_map(map, COMMIT_WITHIN).await.map_err(|refusal| match refusal {
         Refusal::Conflict => outdated(),
-        Refusal::Upgrading => upgrading(level),
         _ => {
             let detail = "no answer from the leader of shard 0; see with `rookery nodes` whether \
                           the change has begun, and otherwise repeat it";
@@ -219,11 +210,9 @@ impl Nodes {
         if asked.version.is_some_and(|version| version != map.version) {
             return Err(outdated());
         }
-        self.require_level(map, map::LEVEL)?;
         let situation = self.situation(map).await;
         let lost = asked.lost.take();
         let plan = rules::plan(map, &request(asked)?, &situation).map_err(refused)?;
-        self.require_level(map, plan.map.level())?;
         let mut view = describe(map, &plan, &situation);
         self.observed.count_files().await;
         let copies = (self.media.copies_under(map), self.media.copies_under(&plan.map));
@@ -303,14 +292,6 @@ fn refused(refused: Refused) -> Problem {
 fn outdated() -> Problem {
     let detail = "the nodes have changed since this plan was made; look at `rookery nodes`, and \
                   repeat the command if it is still needed";
-    Problem::new(Code::Conflict, detail)
-}
-
-fn upgrading(level: u8) -> Problem {
-    let detail = format!(
-        "changes of the nodes need level {level}; finish the upgrade of all nodes, and wait until \
-         `rookery status` shows this level"
-    );
     Problem::new(Code::Conflict, detail)
 }
 

@@ -23,7 +23,7 @@ use utoipa::ToSchema;
 
 use super::json_register::JsonRegister;
 use super::view::{MissingView, Part};
-use crate::api::{Code, Problem, input};
+use crate::api::{Problem, input};
 
 /// Time between two looks at the register.
 const EVERY: Duration = Duration::from_secs(10);
@@ -166,8 +166,6 @@ impl Rollback {
 ///
 /// Call again until the response has no `cursor`, which clears the warning. Devices then reload
 /// their logs, and invitation, reset and bot links are revoked.
-///
-/// Fails with 409 `conflict` below level 5.
 #[utoipa::path(
     post,
     path = "/admin/renewal",
@@ -182,7 +180,7 @@ async fn renew(
 ) -> Result<Json<RenewalView>, Problem> {
     let RenewalRequest { cursor } = input::object(&body)?;
     let is_first = cursor.is_none();
-    let UserPage { users, more } = rollback.renew_page(cursor).await.map_err(problem)?;
+    let UserPage { users, more } = rollback.renew_page(cursor).await?;
     if users.is_empty() && !is_first {
         return Err(Problem::field("cursor", "must be that of the previous answer"));
     }
@@ -192,14 +190,6 @@ async fn renew(
         rollback.change(|record| *record = Record { renewed, ..Record::default() }).await?;
     }
     Ok(Json(RenewalView { renewed: users.len(), cursor }))
-}
-
-fn problem(refusal: Refusal) -> Problem {
-    let detail = "a renewal needs level 5; upgrade all nodes, and run `rookery upgrade --finish`";
-    match refusal {
-        Refusal::Upgrading => Problem::new(Code::Conflict, detail),
-        refusal => refusal.into(),
-    }
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use actors::clock;
 use actors::router::Router as Cluster;
-use actors::{clock, register};
 use axum::extract::State;
 use axum::routing::get;
 use axum::{Json, Router};
@@ -73,9 +73,6 @@ impl SendCheck {
     async fn test(&self) -> Verdict {
         let view = settled(clock::monotonic(), || self.observed.cluster()).await;
         judge(&view)?;
-        if view.level.is_some_and(|level| level.current < register::LEVEL) {
-            return Ok(());
-        }
         let count = |writes: &mut u64| Ok(std::mem::replace(writes, writes.wrapping_add(1)));
         match timeout(WRITE_WITHIN, self.writes.update(count)).await {
             Ok(Ok(_)) => Ok(()),

@@ -62,10 +62,7 @@ pub(super) async fn open_reports(accounts: &Accounts) -> Result<usize, Refusal> 
     loop {
         let page =
             accounts.backend.owners_after(OwnerKind::Reports, after, PAGE_MAX, accounts.timeout);
-        let mut page = match page.await {
-            Err(Refusal::Upgrading) => return Ok(0),
-            page => page?,
-        };
+        let mut page = page.await?;
         let reporters: Vec<UserId> =
             page.users.iter().filter_map(UserId::user_of_reports).collect();
         let lists = stream::iter(reporters)
@@ -78,12 +75,9 @@ pub(super) async fn open_reports(accounts: &Accounts) -> Result<usize, Refusal> 
     }
 }
 
-/// Returns the total size of a user's files, in bytes. `None` below the level that counts it.
-pub(super) async fn file_bytes(accounts: &Accounts, user: &UserId) -> Result<Option<u64>, Refusal> {
-    match accounts.find(user, GetFileUsage).await {
-        Err(Refusal::Upgrading) => Ok(None),
-        bytes => Ok(Some(bytes?.unwrap_or_default())),
-    }
+/// Returns the total size of a user's files, in bytes.
+pub(super) async fn file_bytes(accounts: &Accounts, user: &UserId) -> Result<u64, Refusal> {
+    Ok(accounts.find(user, GetFileUsage).await?.unwrap_or_default())
 }
 
 async fn find_largest(accounts: &Accounts, largest: &mut Vec<UserUsage>) -> Result<(), Refusal> {
@@ -92,7 +86,7 @@ async fn find_largest(accounts: &Accounts, largest: &mut Vec<UserUsage>) -> Resu
         let page = accounts.backend.users_after(after, PAGE_MAX, accounts.timeout).await?;
         after = page.users.last().filter(|_| page.more).cloned();
         let sizes = stream::iter(page.users).map(|user| async move {
-            let bytes = file_bytes(accounts, &user).await?.unwrap_or_default();
+            let bytes = file_bytes(accounts, &user).await?;
             Ok::<_, Refusal>(UserUsage { user: user.to_string(), bytes })
         });
         let sizes: Vec<UserUsage> = sizes.buffered(ASKED_AT_ONCE).try_collect().await?;

@@ -61,7 +61,7 @@ pub struct Account {
     pub bot: Option<AccountBot>,
     /// Devices of the user.
     pub devices: Vec<AccountDevice>,
-    /// Total size of the user's files, in bytes. Omitted below level 4.
+    /// Total size of the user's files, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file_bytes: Option<u64>,
     /// User whose invitation has created the account. Empty for an operator, omitted if unknown.
@@ -308,7 +308,8 @@ async fn account(api: &Api, user: UserId) -> Result<Account, Problem> {
     let entry = api.accounts.entry(&user).await?;
     let (name, mail) = entry.map(|entry| (entry.summary.name, entry.mail)).unwrap_or_default();
     let (name, mail) = (name.map(String::from), mail.map(|mail| mail.as_str().to_owned()));
-    let (devices, file_bytes) = (devices.collect(), usage::file_bytes(&api.accounts, &user).await?);
+    let (devices, file_bytes) =
+        (devices.collect(), Some(usage::file_bytes(&api.accounts, &user).await?));
     let name_of = |by: UserId| if by.is_user() { by.to_string() } else { String::new() };
     Ok(Account {
         user: user.to_string(),
@@ -360,15 +361,7 @@ pub(super) async fn password(
     let revocation = Some(Revocation::All { except: None });
     api.accounts.ask(&user, ChangePassword { old, new, revocation }).await?;
     if !keeps_passkeys {
-        match api
-            .accounts
-            .ask(&user, ChangeSignIn { call: Box::new(Call::RemoveAllPasskeys) })
-            .await
-        {
-            // Older levels have no passkeys.
-            Ok(()) | Err(Refusal::Upgrading) => {}
-            Err(refusal) => return Err(refusal.into()),
-        }
+        api.accounts.ask(&user, ChangeSignIn { call: Box::new(Call::RemoveAllPasskeys) }).await?;
     }
     api.accounts.access.forget(&user);
     Ok(StatusCode::NO_CONTENT)
@@ -458,8 +451,7 @@ async fn revoke(api: &Api, user: &str, revocation: Revocation) -> Result<StatusC
     match api.accounts.revoke(&user, Revoke { revocation }).await {
         Ok(()) => Ok(StatusCode::NO_CONTENT),
         Err(Refusal::Unavailable) => {
-            let detail = "the shard of this user has no leader, or the cluster is still at level 1; \
-                          see `rookery status` and try again";
+            let detail = "the shard of this user has no leader; see `rookery status` and try again";
             Err(Problem::new(Code::Unavailable, detail))
         }
         Err(refusal) => Err(of_user(refusal, &user)),

@@ -98,7 +98,7 @@ pub async fn reopen(
     }
     let call = Box::new(standing::Call::Reopen(grant.clone()));
     match mailboxes.request(user, ChangeStanding { call }).await {
-        Err(Refusal::NotFound | Refusal::Upgrading) => Ok(()),
+        Err(Refusal::NotFound) => Ok(()),
         reopened => reopened,
     }
 }

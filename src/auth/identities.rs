@@ -4,8 +4,7 @@
 //!           the mailbox names its owner: it is stored in place of a password, so a local account
 //!           never has one. A mailbox without a password counts as free only for the names that
 //!           follow from `sub`, because earlier releases did not mark the issuer's users.
-//! Fails by  refusing the request while a shard has no majority. Below level 3, refusing a new user
-//!           who would get a readable name.
+//! Fails by  refusing the request while a shard has no majority.
 //!
 //! A readable name does not follow from `iss` and `sub`, so a name record stores it: the mailbox
 //! `n:<hash>`, with the name in place of a password. The record is written before the account, and
@@ -67,7 +66,6 @@ pub(super) struct Identities {
 enum Known {
     /// The mailbox has the user's mark, so the result is final.
     Marked(UserId),
-    Unmarked(UserId),
     Stranger,
 }
 
@@ -77,8 +75,6 @@ enum Owner {
     Same,
     /// The same user, since this moment.
     New,
-    /// The same user, but a mailbox of level 1 cannot have the mark yet.
-    Unmarked,
     Other,
 }
 
@@ -98,7 +94,7 @@ impl Identities {
     /// Returns the name of a user whose mailbox is known.
     pub(super) fn name(&self, identity: &Identity) -> Result<UserId, TokenRefused> {
         match self.known().get(&identity.mark) {
-            Some(Known::Marked(name) | Known::Unmarked(name)) => Ok(name.clone()),
+            Some(Known::Marked(name)) => Ok(name.clone()),
             Some(Known::Stranger) if identity.mismatch.is_some() => Err(TokenRefused::Stranger),
             _ => Err(TokenRefused::NoMailbox),
         }
@@ -128,8 +124,7 @@ impl Identities {
         if matches!(owner, Owner::New) {
             describe(&name, identity, mailboxes).await;
         }
-        let known = if matches!(owner, Owner::Unmarked) { Known::Unmarked } else { Known::Marked };
-        self.remember(identity, known(name.clone()));
+        self.remember(identity, Known::Marked(name.clone()));
         Ok(name)
     }
 }
@@ -157,12 +152,7 @@ async fn find(
             claimed => return claimed,
         }
     }
-    match follow_record(recorded, identity, entry, mailboxes).await {
-        Err(NotSettled::Mailbox(Refusal::Upgrading)) if identity.readable.is_empty() => {
-            claim_first(&identity.names, identity, entry, mailboxes).await
-        }
-        found => found,
-    }
+    follow_record(recorded, identity, entry, mailboxes).await
 }
 
 /// Opens or creates the mailbox with the recorded name. Records a free name first, if necessary.
@@ -287,7 +277,7 @@ async fn claim(
             Err(refusal) => return Err(refusal.into()),
         }
     }
-    Ok(mailboxes.request(name, GetPassword).await?.map_or(Owner::Unmarked, |mark| owner(&mark)))
+    Ok(owner(&mailboxes.request(name, GetPassword).await?.ok_or(Refusal::Unavailable)?))
 }
 
 /// Copies the claims of a token into an empty profile. A failure only leaves the profile empty.

@@ -459,9 +459,8 @@ pub(crate) fn main() -> ExitCode {
         Command::Probe(options) => block_on(probe::run(options)),
         Command::Upgrade(options) => block_on(upgrade::run(options)),
         Command::Node(node) => node::run(&node.config, &node.name, node.exit_with_stdin),
-        Command::Check { file, config, json } => {
-            or_default(file.or(config).as_deref()).and_then(|file| check::run(&file, json))
-        }
+        Command::Check { file, config, json } => or_default(file.or(config).as_deref())
+            .and_then(|file| block_on(check::run(&file, json))),
         Command::Secrets { config, json } => secrets::run(&config, json),
         Command::RestoreData(RestoreData { config, name, list, data, json }) => {
             restore_data::run(&config, &name, data.as_deref(), list, json)

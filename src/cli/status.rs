@@ -359,13 +359,13 @@ mod tests {
         let mut view = cluster("down", json!("a"), json!(0));
         let mut line = |next: Option<u8>, waits_for: &[&str]| {
             let waits_for = waits_for.iter().copied().map(str::to_owned).collect();
-            view.level = Some(LevelView { current: 1, next, waits_for });
+            view.level = Some(LevelView { current: 6, next, waits_for });
             table(&view, "here", None).pop().unwrap()
         };
-        assert_eq!(line(None, &[]), "level 1");
-        let waits = "level 1; 2 waits for b (older version or cluster.level_max), c (down)";
-        assert_eq!(line(Some(2), &["b", "c"]), waits);
-        assert!(line(Some(2), &[]).starts_with("level 1; 2 follows ten minutes after"));
+        assert_eq!(line(None, &[]), "level 6");
+        let waits = "level 6; 7 waits for b (older version or cluster.level_max), c (down)";
+        assert_eq!(line(Some(7), &["b", "c"]), waits);
+        assert!(line(Some(7), &[]).starts_with("level 6; 7 follows ten minutes after"));
     }
 
     #[test]

@@ -26,6 +26,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use actors::level::FLOOR;
 use clap::{ArgGroup, Args};
 use hyper::Method;
 use rookery::admin::{ClusterView, NodeView};
@@ -33,7 +34,6 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::admin::{AdminClient, AdminOptions};
-use super::installation::backup_directory::BackupDirectory;
 use super::installation::{config_file, paths, service};
 use super::output::level_line;
 use super::{Failure, Outcome, cannot, say};
@@ -172,14 +172,6 @@ async fn back(here: &Installation) -> Outcome {
     present.delete()?;
     earlier.delete()?;
     tell!("ok  node {} runs version {} again", here.node.name, earlier.version);
-    if release::ignores_backup_directory(&earlier.version)
-        && let Ok(Some(chosen)) = BackupDirectory::read(&here.config)
-    {
-        tell!(
-            "warning: this version writes its backups to the system disk, and not to {}",
-            chosen.path.display()
-        );
-    }
     Ok(())
 }
 
@@ -273,7 +265,9 @@ async fn finish(config: &Path, patience: Duration) -> Result<ClusterView, Failur
     }
     let admin = AdminClient::connect(&AdminOptions::of_file(config)).await?;
     let view = admin.cluster().await?;
-    if let Some(other) = other_version(&view) {
+    // Below the floor, an upgraded node waits for this command.
+    let is_below_floor = view.level.as_ref().is_some_and(|level| level.current < FLOOR);
+    if let Some(other) = other_version(&view).filter(|_| !is_below_floor) {
         return Err(Failure::new(format!(
             "node {} is down, or runs another version than node {}\n  to do: start and upgrade all nodes first",
             other.name, view.node

@@ -2,11 +2,13 @@
 
 use std::ops::RangeInclusive;
 
+use actors::level::FLOOR;
+
 /// Key and range of each number, in the unit that the key names.
 pub(super) const RANGES: &[(&str, RangeInclusive<u64>)] = &[
     ("cluster.shards", 1..=4_096),
     ("cluster.replicas", 1..=7),
-    ("cluster.level_max", 1..=250),
+    ("cluster.level_max", FLOOR as u64..=250),
     ("auth.token_days", 1..=3_650),
     ("auth.session_days", 0..=3_650),
     ("auth.issuer.leeway_s", 0..=600),

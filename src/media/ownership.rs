@@ -47,8 +47,6 @@ impl Media {
         id: &FileId,
         size: u64,
     ) -> Result<Claim, Problem> {
-        // Below the level, an upload that ends during the survey would leave no trace.
-        let has_level = self.api.accounts.records_uploaders(id).await.map_err(not_recorded)?;
         let (present, is_certain) = self.survey(id).await;
         let (until, is_new) = match present {
             Some(stored) if stored.is_tombstone() => {
@@ -58,7 +56,7 @@ impl Media {
         };
         let in_bucket = self.bucket.is_some();
         let add = |is_new| Call::Add { user: user.clone(), size, until, is_new, in_bucket };
-        let record = self.api.accounts.change_uploaders(id, add(is_new && has_level)).await;
+        let record = self.api.accounts.change_uploaders(id, add(is_new)).await;
         Ok(match record.map_err(not_recorded)? {
             Some(record) => {
                 Claim { until: until.max(record.deleted_upto.after(LATER)), repeat: None }

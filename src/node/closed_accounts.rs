@@ -24,7 +24,7 @@ pub(super) async fn erase_in_time(router: Router, api: SharedApi) {
     loop {
         let leads = |shard: &ShardId| router.leader(*shard).is_some_and(|it| it.1 == router.me());
         for shard in (0..router.shards()).map(ShardId).filter(leads) {
-            // The status reports a shard without a leader, and an older level closes no account.
+            // The status reports a shard without a leader.
             let _repeated_later = erase_page(&router, &api.accounts, shard).await;
         }
         tokio::time::sleep(PAUSE).await;

@@ -10,6 +10,7 @@ use std::fmt;
 use std::time::Duration;
 
 use actors::ids::ShardId;
+use actors::level::FLOOR;
 
 /// Time since the start after which shards without a leader no longer delay the readiness. Waiting
 /// longer would not help them.
@@ -35,6 +36,11 @@ pub(super) enum NotReady {
     },
     /// Replicas on this node have not caught up since the start.
     CatchingUp {
+        /// Number of these replicas.
+        replicas: usize,
+    },
+    /// Replicas on this node have caught up with leaders that stay below the floor.
+    BelowFloor {
         /// Number of these replicas.
         replicas: usize,
     },
@@ -69,6 +75,11 @@ impl fmt::Display for NotReady {
                 f,
                 "the node is starting: {replicas} of its replicas still copy data from other nodes"
             ),
+            Self::BelowFloor { replicas } => write!(
+                f,
+                "the node is starting: {replicas} of its replicas wait for level {FLOOR}; if other \
+                 nodes run the previous version, run `rookery upgrade --finish` here"
+            ),
             Self::Stopping => f.write_str("the node is stopping or drained"),
             Self::Unfit => f.write_str("the node is unfit: `rookery status` names the cause"),
             Self::Isolated { nodes, of } => {
@@ -92,6 +103,8 @@ pub(super) struct ShardObservation {
     pub(super) is_cut_off: bool,
     /// Whether this node has no replica of the shard, or one that is up to date.
     pub(super) is_current: bool,
+    /// Whether the replica on this node has a level that this program does not serve.
+    pub(super) is_below_floor: bool,
 }
 
 /// Readiness of a node, from regular observations.
@@ -108,7 +121,8 @@ pub(super) struct Readiness {
 impl Readiness {
     /// Evaluates all shards. `running` is the time since the start of the node.
     pub(super) fn observe(&mut self, shards: &[ShardObservation], running: Duration) {
-        let complete = shards.iter().filter(|seen| seen.is_led && seen.is_current);
+        let complete =
+            shards.iter().filter(|seen| seen.is_led && seen.is_current && !seen.is_below_floor);
         self.complete.extend(complete.map(|seen| seen.shard));
         self.reason = match self.has_started {
             false => self.starting(shards, running),
@@ -126,6 +140,8 @@ impl Readiness {
         let are_lost = running >= LEADERLESS_AFTER && self.complete.len() * 2 > of;
         if leaderless > 0 && !are_lost {
             Some(NotReady::Leaderless { shards: leaderless, of })
+        } else if replicas > 0 && missing.iter().all(|seen| !seen.is_led || seen.is_current) {
+            Some(NotReady::BelowFloor { replicas })
         } else {
             (replicas > 0).then_some(NotReady::CatchingUp { replicas })
         }
@@ -162,8 +178,13 @@ mod tests {
     use super::*;
 
     const SHARDS: u16 = 64;
-    const GOOD: ShardObservation =
-        ShardObservation { shard: ShardId(0), is_led: true, is_cut_off: false, is_current: true };
+    const GOOD: ShardObservation = ShardObservation {
+        shard: ShardId(0),
+        is_led: true,
+        is_cut_off: false,
+        is_current: true,
+        is_below_floor: false,
+    };
 
     /// Returns all shards. `change` receives each of them with its number.
     fn shards(change: impl Fn(u16, &mut ShardObservation)) -> Vec<ShardObservation> {
@@ -198,6 +219,15 @@ mod tests {
         assert_eq!(readiness.result(), Ok(()));
         readiness.observe(&shards(|_, seen| seen.is_current = false), at(101));
         assert_eq!(readiness.result(), Ok(()), "only the start counts");
+    }
+
+    #[test]
+    fn a_replica_below_the_floor_keeps_its_node_unready() {
+        let mut readiness = Readiness::default();
+        readiness.observe(&shards(|n, seen| seen.is_below_floor = n < 2), at(3_600));
+        assert_eq!(readiness.result(), Err(NotReady::BelowFloor { replicas: 2 }));
+        readiness.observe(&shards(|_, _| {}), at(3_601));
+        assert_eq!(readiness.result(), Ok(()));
     }
 
     #[test]

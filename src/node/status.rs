@@ -176,15 +176,16 @@ impl View {
             let reachable = nodes.iter().filter(|node| self.router.is_up(**node)).count();
             let lost_link =
                 self.router.leader(*shard).is_some_and(|(_, leader)| !self.router.is_up(leader));
-            let status = own.binary_search_by_key(shard, |status| status.shard);
+            let status = own.binary_search_by_key(shard, |status| status.shard).map(|at| &own[at]);
+            // Users must not wait for a replica that waits for the operator.
+            let counts = nodes.contains(&self.me) && !self.router.lacks_space_for(self.me, *shard);
             ShardObservation {
                 shard: *shard,
                 is_led,
                 is_cut_off: lost_link && reachable * 2 > nodes.len(),
-                is_current: !nodes.contains(&self.me)
-                    // Users must not wait for a replica that waits for the operator.
-                    || self.router.lacks_space_for(self.me, *shard)
-                    || status.is_ok_and(|at| self.is_current(&own[at], health.get(shard))),
+                is_current: !counts
+                    || status.is_ok_and(|own| self.is_current(own, health.get(shard))),
+                is_below_floor: counts && status.is_ok_and(|own| own.level < level::FLOOR),
             }
         };
         let mut shards: Vec<ShardObservation> =

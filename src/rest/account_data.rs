@@ -455,11 +455,7 @@ async fn people(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
 }
 
 async fn passkeys_and_invitations(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
-    let passkeys = match rest.accounts.ask(user, GetCredentials).await {
-        // An older leader stores neither.
-        Err(Refusal::Upgrading) => return Ok(Vec::new()),
-        account => account?.passkeys,
-    };
+    let passkeys = rest.accounts.ask(user, GetCredentials).await?.passkeys;
     let invitations = invitations::summaries(rest, user).await?.into_iter().map(Line::Invitation);
     let passkeys = passkeys.iter().map(PasskeySummary::of).map(Line::Passkey);
     Ok(passkeys.chain(invitations).flat_map(|row| line(&row)).collect())

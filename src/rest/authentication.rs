@@ -65,7 +65,7 @@ impl Rest {
     }
 
     /// Runs the form of a step that the owner can undo, unless the caller's login is fresh. Returns
-    /// `None` if the final form must run instead, as it also must below level 4.
+    /// `None` if the final form must run instead.
     pub(super) async fn if_older<T>(
         &self,
         caller: &VerifiedToken,
@@ -74,9 +74,6 @@ impl Rest {
         if self.tokens.is_fresh(caller) {
             return Ok(None);
         }
-        match step.await {
-            Err(Refusal::Upgrading) => Ok(None),
-            done => done.map(Some),
-        }
+        step.await.map(Some)
     }
 }

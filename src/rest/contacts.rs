@@ -51,7 +51,7 @@ struct StrangersResponse {
 #[derive(Serialize, ToSchema)]
 struct IntroductionResponse {
     /// Creation of the account in milliseconds since the Unix epoch, rounded down to the hour.
-    /// Missing for deleted accounts, and for accounts from before level 3.
+    /// Missing for deleted accounts, and for accounts from the first releases.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     created_at: Option<u64>,
@@ -89,7 +89,6 @@ pub(super) async fn strangers(
     let given = users_in(&users.unwrap_or_default())?;
     let users = match rest.accounts.ask(&caller, SelectStrangers { users: given.clone() }).await {
         Err(Refusal::NotFound) => given,
-        Err(Refusal::Upgrading) => Vec::new(),
         users => users?,
     };
     let response = match rest.all_known {
@@ -165,12 +164,11 @@ pub(super) async fn introduction(
 pub(super) async fn all(rest: &Rest, user: &UserId) -> Result<Vec<UserId>, Refusal> {
     let mut all = Vec::new();
     loop {
-        match rest.accounts.ask(user, ListContacts { after: all.last().cloned() }).await {
-            Ok(page) if !page.is_empty() => all.extend(page),
-            // An older leader cannot list them.
-            Ok(_) | Err(Refusal::Upgrading) => return Ok(all),
-            Err(refusal) => return Err(refusal),
+        let page = rest.accounts.ask(user, ListContacts { after: all.last().cloned() }).await?;
+        if page.is_empty() {
+            return Ok(all);
         }
+        all.extend(page);
     }
 }
 

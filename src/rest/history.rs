@@ -273,7 +273,7 @@ struct TrimmedResponse {
     /// Conversations with dropped messages, in ascending order of `n`.
     conversations: Vec<TrimmedChat>,
     /// Conversations with dropped erasures or group changes, in ascending order of `n`. Missing if
-    /// there are none, and below level 6.
+    /// there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     changes: Option<Vec<TrimmedChat>>,
@@ -417,8 +417,6 @@ pub(super) async fn invitations(
 /// Lists the conversations whose messages the caller's log has dropped.
 ///
 /// Silent messages do not count. Erasures and group changes are listed separately.
-///
-/// Fails with 404 `not_found` below level 5.
 #[utoipa::path(
     get,
     path = "/v1/trimmed",
@@ -439,13 +437,7 @@ pub(super) async fn trimmed(
         rest.accounts.ask(&user, ListTrimmedChanges { after }),
         rest.accounts.ask(&user, ListForks {}),
     );
-    let found = match found {
-        Err(Refusal::Upgrading) => {
-            let detail = "the cluster records dropped messages only after its upgrade to level 5";
-            return Err(Problem::new(Code::NotFound, detail));
-        }
-        found => found?,
-    };
+    let found = found?;
     let (changes, forks) = (or_empty(changes)?, or_empty(forks)?);
     let fork = |(epoch, n): (Epoch, Number)| Fork { epoch: epoch.to_string(), n: n.0 };
     let forks = forks.into_iter().map(fork).collect();
@@ -551,7 +543,7 @@ fn messages_of<'a>(
     MessagesResponse { messages, more: next.is_some(), next, n: head.0, trimmed: None }
 }
 
-/// Returns the expired ranges of each conversation, or an empty list below level 5.
+/// Returns the expired ranges of each conversation.
 async fn expired_in(
     rest: &Rest,
     user: &UserId,
@@ -564,10 +556,10 @@ async fn expired_in(
     or_empty(rest.accounts.ask(user, GetExpired { convs }).await)
 }
 
-/// Returns an empty reply for a missing mailbox, and below the level of the request.
+/// Returns an empty reply for a missing mailbox.
 fn or_empty<T: Default>(reply: Result<T, Refusal>) -> Result<T, Refusal> {
     match reply {
-        Err(Refusal::NotFound | Refusal::Upgrading) => Ok(T::default()),
+        Err(Refusal::NotFound) => Ok(T::default()),
         reply => reply,
     }
 }

@@ -16,7 +16,7 @@ use actors::message::recovery::{is_spare, ordinary_device};
 use actors::message::{Refusal, provisional};
 use actors::packet::{
     AppendToChain, CountPackages, GetChain, GetChains, GetDigests, GetFormats, ListBlocked,
-    ReplacePackages, ReplaceWithFormat, ReplaceWithLong, TakePackages, TakeShare,
+    ReplacePackages, ReplaceWithFormat, ReplaceWithLong, TakeShare,
 };
 use axum::Json;
 use axum::body::Body;
@@ -108,11 +108,11 @@ struct KeysLeftResponse {
     single: usize,
     /// Whether the device has a package for the time after these.
     last: bool,
-    /// Whether the device has a long-lived package. Missing while the cluster cannot store one.
+    /// Whether the device has a long-lived package.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     long: Option<bool>,
-    /// Format of the device's last upload. Missing while the cluster cannot store it.
+    /// Format of the device's last upload.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     format: Option<u8>,
@@ -121,7 +121,7 @@ struct KeysLeftResponse {
     #[schema(nullable = false)]
     server_time_ms: Option<u64>,
     /// SHA-256 of the bytes of each stored package, in hexadecimal digits. Only with the parameter
-    /// `digests`. Missing below level 5.
+    /// `digests`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     digests: Option<Vec<String>>,
@@ -183,8 +183,11 @@ pub(super) async fn chain(
     let user = input::name("user", UserId::parse(&user))?;
     let wants_ended = flag("ended", ended)?;
     rest.rate_limits.lookups(Lookup::Chain, &caller, 1)?;
-    let chains =
-        if wants_ended { if_known(rest.accounts.find(&user, GetChains).await)? } else { None };
+    let chains = if wants_ended {
+        Some(rest.accounts.find(&user, GetChains).await?.unwrap_or_default())
+    } else {
+        None
+    };
     let response = match chains {
         Some(Chains { present, ended }) => {
             DeviceChainResponse { entries: present, ended: Some(ended) }
@@ -330,19 +333,22 @@ pub(super) async fn left(
     // Without the time, an unchanged supply keeps its `ETag`.
     let (wants_time, wants_digests) = (flag("time", time)?, flag("digests", digests)?);
     let device = input::name("device", DeviceId::parse(&device))?;
-    let format = match rest.accounts.ask(&user, GetFormats).await {
-        Err(Refusal::Upgrading) => None,
-        formats => Some(formats?.named.get(&device).copied().unwrap_or(1)),
-    };
+    let format =
+        Some(rest.accounts.ask(&user, GetFormats).await?.named.get(&device).copied().unwrap_or(1));
     let digests = match wants_digests {
-        true => if_known(rest.accounts.find(&user, GetDigests { device: device.clone() }).await)?,
+        true => Some(
+            rest.accounts
+                .find(&user, GetDigests { device: device.clone() })
+                .await?
+                .unwrap_or_default(),
+        ),
         false => None,
     };
     let (left, long) =
         rest.accounts.find(&user, CountPackages { device }).await?.unwrap_or_default();
     let (single, last) = (left.unwrap_or(0), left.is_some());
     let server_time_ms = wants_time.then(|| rest.accounts.backend.now().0);
-    Ok(Json(KeysLeftResponse { single, last, long, format, server_time_ms, digests })
+    Ok(Json(KeysLeftResponse { single, last, long: Some(long), format, server_time_ms, digests })
         .into_response())
 }
 
@@ -402,24 +408,13 @@ async fn take_share(
     // A blocked caller gets no refusal, because common groups still need keys.
     let blocked = rest.accounts.find(user, ListBlocked).await?.unwrap_or_default();
     let (by, request) = (Some(caller).filter(|it| !blocked.contains(it)), rand::rng().random());
-    match rest.accounts.ask(user, TakeShare { request, except: except.clone(), by }).await {
-        Err(Refusal::Upgrading) => rest.accounts.ask(user, TakePackages { request, except }).await,
-        packages => packages,
-    }
+    rest.accounts.ask(user, TakeShare { request, except, by }).await
 }
 
 async fn entries_of(rest: &Rest, user: &UserId) -> Result<Vec<Box<str>>, Refusal> {
     match rest.accounts.ask(user, GetChain).await {
         Err(Refusal::NotFound | Refusal::Gone) => Ok(Vec::new()),
         entries => entries,
-    }
-}
-
-/// Returns `None` below the level of a request, and an empty reply for a user without keys.
-fn if_known<T: Default>(found: Result<Option<T>, Refusal>) -> Result<Option<T>, Refusal> {
-    match found {
-        Err(Refusal::Upgrading) => Ok(None),
-        found => Ok(Some(found?.unwrap_or_default())),
     }
 }
 

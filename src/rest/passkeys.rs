@@ -274,11 +274,7 @@ async fn begin(
     let serial = match purpose {
         Purpose::Login | Purpose::Register(_) => 0,
         Purpose::Add(user) | Purpose::Reset(user, _) => {
-            match rest.accounts.ask(user, GetStanding).await {
-                // An older level counts nothing, so all its further passkeys share one handle.
-                Err(Refusal::Upgrading) => 1,
-                standing => standing?.credential_serial.wrapping_add(2),
-            }
+            rest.accounts.ask(user, GetStanding).await?.credential_serial.wrapping_add(2)
         }
     };
     let ceremony = party.begin(purpose, rest.accounts.backend.now());

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use actors::ids::{Conversation, DeviceId, Epoch, GroupId, Number, Timestamp};
-use actors::message::Refusal;
 use actors::packet::{ListMutes, Mute, MuteExceptMentions, ReportLook};
 use axum::Json;
 use axum::body::Body;
@@ -141,12 +140,8 @@ pub(super) async fn mute(
     let groups = except_mentions.map(|list| groups_among(list, &mutes)).transpose()?;
     rest.rate_limits.mute(&user)?;
     if let Some(groups) = groups {
-        match rest.accounts.ask(&user, MuteExceptMentions { mutes: mutes.clone(), groups }).await {
-            Ok(()) => return Ok(StatusCode::NO_CONTENT.into_response()),
-            // Until the level rises, the mute holds without its exception.
-            Err(Refusal::Upgrading) => {}
-            Err(refusal) => return Err(refusal.into()),
-        }
+        rest.accounts.ask(&user, MuteExceptMentions { mutes, groups }).await?;
+        return Ok(StatusCode::NO_CONTENT.into_response());
     }
     people::change(&rest, &user, Mute { mutes }).await
 }
@@ -189,10 +184,8 @@ pub(super) async fn look(
     let ReportLookRequest { device, n, epoch } = input::object(&bytes)?;
     let device = input::name("device", DeviceId::parse(&input::text("device", device)?))?;
     let upto = n.map(|n| position(n, epoch)).transpose()?;
-    match rest.accounts.find(&user, ReportLook { device, upto }).await {
-        Ok(_) | Err(Refusal::Upgrading) => Ok(StatusCode::NO_CONTENT),
-        Err(refusal) => Err(refusal.into()),
-    }
+    rest.accounts.find(&user, ReportLook { device, upto }).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Reads `n` and `epoch` of a report.

@@ -66,11 +66,7 @@ pub(super) async fn create(
 
 /// Returns the open reports of a user, for the export of the account.
 pub(super) async fn of_user(rest: &Rest, user: &UserId) -> Result<Vec<ReportDetails>, Refusal> {
-    let open = match rest.accounts.ask(user, ListReports).await {
-        // An older leader stores none.
-        Err(Refusal::Upgrading) => Vec::new(),
-        open => open?,
-    };
+    let open = rest.accounts.ask(user, ListReports).await?;
     let mut reports = Vec::new();
     for summary in open {
         match details(rest, &ReportId { reporter: user.clone(), key: summary.key }).await {

@@ -1,4 +1,4 @@
-//! Procedures: the steps of an upgrade that work from each release.
+//! Procedures: the steps of an upgrade from the previous release.
 
 use std::fs;
 use std::process::Command;
@@ -78,7 +78,7 @@ pub(crate) async fn upgrade_with_an_issuer(release: &Release) {
     issuer.assert_note_is_kept(&cluster).await;
 }
 
-/// Restores a backup of the release, and one of a cluster with both versions. Needs 0.3.0 or newer.
+/// Restores a backup of the release, and one of a cluster with both versions.
 pub(crate) async fn back_up_before_and_during_an_upgrade(release: &Release) {
     let cluster = Cluster::prepared(ROOKERY, 3, NO_NOTICE);
     start_all(&cluster, || release.command()).await;

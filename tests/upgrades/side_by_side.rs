@@ -1,63 +1,43 @@
-//! Side by side: this program acts as the older version, so upgrades are tested in every order.
+//! Side by side: the previous release and this program in one cluster, at the floor and below it.
 
 use std::fs;
-use std::process::Command;
 
-use actors::level::NEWEST;
-use serde_json::Value;
+use actors::level::{FLOOR, NEWEST};
+use testkit::client::traffic::Traffic;
+use testkit::client::web;
 use testkit::cluster::Cluster;
-use testkit::cluster::versions::{replace, rises};
+use testkit::cluster::commands::done;
+use testkit::cluster::config_edit::edited;
+use testkit::cluster::versions::{Release, replace, rises, start_all};
 use testkit::deadline::eventually;
 
 use crate::ROOKERY;
-use crate::procedures::in_use;
+use crate::procedures::{NO_NOTICE, in_use};
 
 const DAY_MS: u32 = 86_400_000;
 
-/// Returns a program that acts like one without the newest level.
-fn older() -> Command {
-    let mut program = ROOKERY.rising_after(0);
-    program.env("ROOKERY_LEVEL_NEWEST", "1");
-    program
-}
-
-/// Returns the newer version in even turns and the older one in odd turns. The level stays.
-fn version(turn: usize) -> Command {
-    if turn.is_multiple_of(2) { ROOKERY.rising_after(DAY_MS) } else { older() }
-}
-
 #[tokio::test]
-async fn nodes_are_upgraded_in_every_order_until_the_level_rises() {
-    let (cluster, traffic) = in_use(older).await;
-    // Each order upgrades or downgrades all nodes, and the level stays.
+async fn nodes_are_upgraded_and_downgraded_in_every_order() {
+    let Some(release) = Release::previous() else { return };
+    let (cluster, traffic) = in_use(|| release.command()).await;
     for (turn, order) in ["abc", "cba", "bca", "acb", "cab", "bac"].into_iter().enumerate() {
         for name in order.chars() {
-            traffic.amid(replace(&cluster, &name.to_string(), version(turn))).await;
+            let is_upgrade = turn.is_multiple_of(2);
+            let program = if is_upgrade { ROOKERY.rising_after(DAY_MS) } else { release.command() };
+            traffic.amid(replace(&cluster, &name.to_string(), program)).await;
             traffic.goes_on(10).await;
         }
     }
-    rises(&cluster, 1).await;
-    for name in cluster.names() {
-        traffic.amid(replace(&cluster, &name, ROOKERY.rising_after(500))).await;
-    }
-    rises(&cluster, NEWEST).await;
-    traffic.goes_on(50).await;
-    // The way back is closed now.
-    traffic.kill9(&cluster, "b").await;
-    cluster.start_node_by(older(), "b");
-    assert_eq!(cluster.exit("b").await.code(), Some(3), "{}", cluster.log("b"));
-    let needed = format!("install version {}", env!("CARGO_PKG_VERSION"));
-    assert!(cluster.log("b").contains(&needed), "{}", cluster.log("b"));
-    cluster.start_node("b");
-    cluster.node_ready("b").await;
+    rises(&cluster, FLOOR).await;
     traffic.finish().await;
 }
 
 #[tokio::test]
 async fn a_lost_disk_is_filled_by_an_older_and_by_a_newer_version() {
-    let (cluster, traffic) = in_use(older).await;
+    let Some(release) = Release::previous() else { return };
+    let (cluster, traffic) = in_use(|| release.command()).await;
     traffic.goes_on(50).await;
-    for (name, program) in [("b", ROOKERY.rising_after(DAY_MS)), ("c", older())] {
+    for (name, program) in [("b", ROOKERY.rising_after(DAY_MS)), ("c", release.command())] {
         traffic.kill9(&cluster, name).await;
         fs::remove_dir_all(cluster.data(name)).unwrap();
         cluster.start_node_by(program, name);
@@ -67,22 +47,64 @@ async fn a_lost_disk_is_filled_by_an_older_and_by_a_newer_version() {
     traffic.finish().await;
 }
 
+/// Starts the release below the floor, and then takes the limit out of the configuration.
+async fn below_the_floor(release: &Release) -> (Cluster, Traffic) {
+    let cluster = Cluster::prepared(ROOKERY, 3, NO_NOTICE);
+    let plain = fs::read(cluster.config_file()).unwrap();
+    let limited = edited(&cluster, &format!("cluster.level_max = {}", FLOOR - 1));
+    fs::write(cluster.config_file(), limited).unwrap();
+    start_all(&cluster, || release.command()).await;
+    let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
+    let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
+    traffic.goes_on(50).await;
+    rises(&cluster, FLOOR - 1).await;
+    assert!(refusal_of_check(&cluster).contains("cluster.level_max"));
+    fs::write(cluster.config_file(), plain).unwrap();
+    (cluster, traffic)
+}
+
+fn refusal_of_check(cluster: &Cluster) -> String {
+    let mut check = ROOKERY.command();
+    let output = check.arg("check").arg(cluster.config_file()).output().unwrap();
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
 #[tokio::test]
-async fn the_status_names_the_node_that_delays_the_next_level() {
-    let cluster = Cluster::prepared(ROOKERY, 3, "");
-    cluster.start_node_by(ROOKERY.rising_after(0), "a");
-    cluster.start_node_by(older(), "b");
-    cluster.start_node_by(ROOKERY.rising_after(0), "c");
+async fn killed_nodes_below_the_floor_rise_without_an_absent_one() {
+    let Some(release) = Release::previous() else { return };
+    let (cluster, traffic) = below_the_floor(&release).await;
+    assert!(refusal_of_check(&cluster).contains("`rookery upgrade --finish`"));
+    traffic.kill9_all(&cluster).await;
+    ["a", "b"].into_iter().for_each(|name| cluster.start_node(name));
+    for name in ["a", "b"] {
+        cluster.node_ready(name).await;
+    }
+    traffic.goes_on(50).await;
+    cluster.start_node("c");
     cluster.ready().await;
-    let expected = |view: &Value| {
-        view["level"]["next"] == 2 && view["level"]["waits_for"] == serde_json::json!(["b"])
-    };
-    eventually("node a should wait for node b", || async {
-        expected(&cluster.view("a").await).then_some(())
+    rises(&cluster, NEWEST).await;
+    traffic.finish().await;
+}
+
+#[tokio::test]
+async fn a_node_among_leaders_below_the_floor_is_unready_and_names_the_way() {
+    let Some(release) = Release::previous() else { return };
+    let (cluster, traffic) = below_the_floor(&release).await;
+    // The release allows the floor, but waits before it rises.
+    for name in ["a", "b"] {
+        traffic.amid(replace(&cluster, name, release.command())).await;
+    }
+    traffic.kill9(&cluster, "c").await;
+    cluster.start_node("c");
+    let ready = format!("{}/readyz", cluster.admin_url("c"));
+    eventually("node c should name the way", || async {
+        web::get(&ready).await.ok()?.text.contains("`rookery upgrade --finish`").then_some(())
     })
     .await;
-    let mut status = ROOKERY.command();
-    let status = status.args(["status", "--url", &cluster.admin_url("a")]).output().unwrap();
-    let text = String::from_utf8(status.stdout).unwrap();
-    assert!(text.contains("level 1; 2 waits for b"), "{text}");
+    done(&cluster, &["upgrade", "--finish"]).await;
+    cluster.node_ready("c").await;
+    rises(&cluster, FLOOR).await;
+    traffic.goes_on(50).await;
+    traffic.finish().await;
 }

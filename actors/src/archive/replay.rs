@@ -34,6 +34,10 @@ pub(super) fn apply(state: &mut State, entry: &Entry, disks: &Disks) -> Result<(
 /// Prepares the last state of a shard for a new cluster.
 pub(super) fn detach(state: &mut State) {
     state.forget_map();
+    // A new shard rises through its log, because only a batch sets its clocks.
+    if !state.is_new() {
+        state.rise_to_floor();
+    }
     if state.applied().0 == 0 {
         // Replicas without a log would wait for a leader for ever.
         state.skip(1, 1);

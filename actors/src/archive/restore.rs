@@ -225,19 +225,22 @@ pub(super) fn write_state(
     saved: &SavedShard,
     replicas: &Replicas,
 ) -> Result<LogStart, ArchiveError> {
-    let SavedShard { shard, mut at, .. } = *saved;
+    let SavedShard { shard, at, .. } = *saved;
     if at.index > 0 {
         import(disks, &from.dir, saved, replicas)?;
     }
     if saved.has_lost_values() {
         lost_values::replace(disks, from, saved)?;
     }
+    let mut state = restore_state(shard, from.contents.shards, disks)?;
     if let Some(checksum) = saved.log {
         let log = PairReader::open(log_file(&from.dir, shard), checksum)?;
-        let state = restore_state(shard, from.contents.shards, disks)?;
-        at = replay_log(disks, state, log, replicas)?;
+        replay_log(disks, &mut state, log, replicas)?;
+    } else if !state.is_below_floor() || state.is_new() {
+        return Ok(at);
     }
-    Ok(at)
+    replay::detach(&mut state);
+    Ok(checkpoint(disks, &mut state, replicas)?)
 }
 
 /// Writes the saved keys and values of a shard as its checkpoint.
@@ -265,25 +268,24 @@ fn import(
     Ok(wait(|reply| disks.import_finish(shard, image, reply))?)
 }
 
-/// Applies the saved log, and writes the result as a checkpoint. Returns its position.
+/// Applies the saved log. Writes checkpoints on the way, to free memory.
 fn replay_log(
     disks: &Disks,
-    mut state: State,
+    state: &mut State,
     mut log: PairReader,
     replicas: &Replicas,
-) -> Result<LogStart, ArchiveError> {
+) -> Result<(), ArchiveError> {
     loop {
         let pairs = log.next_pairs(CHUNK_BYTES)?;
         if pairs.is_empty() {
-            replay::detach(&mut state);
-            return Ok(checkpoint(disks, &mut state, replicas)?);
+            return Ok(());
         }
         for pair in pairs {
             let entry = shard_copy::entry(pair).ok_or_else(|| log.damaged("a key is wrong"))?;
-            replay::apply(&mut state, &entry, disks)?;
+            replay::apply(state, &entry, disks)?;
         }
         if state.weight() >= REPLAYED_BYTES {
-            checkpoint(disks, &mut state, replicas)?;
+            checkpoint(disks, state, replicas)?;
         }
     }
 }

@@ -34,7 +34,7 @@ pub const SHARDS: Field<u64> = Field::new(1);
 pub const REPLICAS: Field<u64> = Field::new(2);
 /// Names of the nodes that have created the cluster, in the order of their ids.
 pub const NODES: Field<Vec<String>> = Field::new(3);
-/// Oldest level that the program knows.
+/// Oldest level that the program serves.
 pub const OLDEST_LEVEL: Field<u8> = Field::new(4);
 /// Newest level that the program knows.
 pub const NEWEST_LEVEL: Field<u8> = Field::new(5);

@@ -228,7 +228,8 @@ pub fn compare(own: &Facts, theirs: &Facts, me: &str, node: &str) -> Vec<Problem
 fn levels(own: &Facts, theirs: &Facts, me: &str, node: &str) -> Option<Problem> {
     let range =
         |facts: &Facts| Some((facts.get(super::OLDEST_LEVEL)?, facts.get(super::NEWEST_LEVEL)?));
-    let (mine, other) = (range(own)?, range(theirs)?);
+    // The first release reports no range.
+    let (mine, other) = (range(own)?, range(theirs).unwrap_or_default());
     let (older, newer) = if mine.1 < other.0 {
         (me, node)
     } else if other.1 < mine.0 {
@@ -237,7 +238,8 @@ fn levels(own: &Facts, theirs: &Facts, me: &str, node: &str) -> Option<Problem> 
         return None;
     };
     let text = format!(
-        "the program of node {older} is too old for that of node {newer}: install the same version"
+        "the program of node {older} is too old for that of node {newer}: install the same \
+         version on all nodes"
     );
     Some(Problem { subject: "version", separates: true, text })
 }

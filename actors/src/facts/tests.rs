@@ -78,13 +78,15 @@ fn programs_need_a_common_level() {
     }
     let text = only(&levels(1, 1), true);
     assert!(text.contains("node c is too old for that of node a"), "{text}");
+    assert_eq!(only(&Facts::default(), true), text, "the first release reports no range");
     let text = only(&levels(4, 5), true);
     assert!(text.contains("node a is too old for that of node c"), "{text}");
 }
 
 #[test]
 fn unknown_missing_and_unreadable_fields_are_no_error() {
-    assert_eq!(problems(&Facts::default()), [], "an older program reports less");
+    let range = Facts::default().with(OLDEST_LEVEL, &2).with(NEWEST_LEVEL, &3);
+    assert_eq!(problems(&range), [], "another program can report less");
     let mut newer = facts();
     newer.0.insert(60_000, Bytes::from_static(b"of a later version"));
     let newer: Facts = codec::decode(&codec::encode(&newer)).unwrap();

@@ -3,15 +3,15 @@
 use serde::{Deserialize, Serialize};
 
 use super::contacts::Peers;
-use super::devices::{Devices, last_seen};
+use super::devices::Devices;
 use super::keys::KeyDirectory;
 use super::password::Password;
-use super::push::{self, Subscriptions};
+use super::push::Subscriptions;
 use super::reports::Reports;
 use super::settings::UserSettings;
 use super::sign_in::SignIn;
 use super::uploaders::UploaderTable;
-use super::{Applied, Events, Feature, Features, Now, rollback};
+use super::{Applied, Events, Feature, Features, Now};
 use crate::directory;
 use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 use crate::message::access::{Access, Grant, LoginId, Revocation};
@@ -81,7 +81,7 @@ pub enum Change {
     /// Replaces the password hash. Refused unless `old` is the stored hash.
     Password {
         /// The PHC string against which the old password was verified. Empty for a user without a
-        /// password, from level 2 on.
+        /// password.
         old: Box<str>,
         /// The new PHC string.
         new: Box<str>,
@@ -90,7 +90,7 @@ pub enum Change {
     Erase,
     /// Changes the owner's profile, privacy settings or block list.
     People(people::Call),
-    /// Marks a conversation as read, and tells the owner's other devices. Since level 2.
+    /// Marks a conversation as read, and tells the owner's other devices.
     ReadOn {
         /// The device on which it was read.
         device: DeviceId,
@@ -100,7 +100,7 @@ pub enum Change {
         seq: Seq,
     },
     /// Registers a connecting device and the login that it uses. Creates the mailbox if it is
-    /// missing. Since level 2.
+    /// missing.
     LogIn {
         /// The device.
         device: DeviceId,
@@ -109,7 +109,7 @@ pub enum Change {
         /// The device's token.
         grant: Box<Grant>,
     },
-    /// Replaces the password hash and revokes tokens. Since level 2.
+    /// Replaces the password hash and revokes tokens.
     ChangePassword {
         /// The PHC string against which the old password was verified. Empty for a user without a
         /// password.
@@ -119,16 +119,16 @@ pub enum Change {
         /// The tokens to revoke.
         revocation: Option<Revocation>,
     },
-    /// Revokes tokens. Since level 2.
+    /// Revokes tokens.
     Revoke(Revocation),
-    /// Removes a device and revokes its tokens. Since level 2.
+    /// Removes a device and revokes its tokens.
     LogOutDevice {
         /// The device.
         device: DeviceId,
         /// The login of the request.
         by: Option<LoginId>,
     },
-    /// Erases a message for everyone. The changed mailbox has accepted it. Since level 2.
+    /// Erases a message for everyone. The changed mailbox has accepted it.
     EraseMessage {
         /// The user who asks.
         by: UserId,
@@ -140,34 +140,34 @@ pub enum Change {
         /// checked author and time: `since` is 0 if the author may erase the message.
         place: Option<Seq>,
     },
-    /// Erases the copies of messages whose time is over. Since level 2.
+    /// Erases the copies of messages whose time is over.
     EndMessages(Vec<ErasureTarget>),
-    /// Replaces the push subscription of a device. Since level 2.
+    /// Replaces the push subscription of a device.
     Subscribe {
         /// The device.
         device: DeviceId,
         /// JSON text of the browser. `None` ends the subscription.
         subscription: Option<Box<str>>,
     },
-    /// Ends a push subscription that its push service does not know. Since level 2.
+    /// Ends a push subscription that its push service does not know.
     EndSubscription(Box<str>),
-    /// Changes a key directory. Since level 2.
+    /// Changes a key directory.
     Keys {
         /// The change.
         call: keys::Call,
         /// The epoch to assign if the directory is new.
         epoch: Epoch,
     },
-    /// Changes the owner's entry in the directory of accounts. Since level 3.
+    /// Changes the owner's entry in the directory of accounts.
     Directory(directory::Change),
-    /// Changes credentials or links. Since level 3.
+    /// Changes credentials or links.
     SignIn {
         /// The change.
         call: Box<sign_in::Call>,
         /// The epoch to assign if the mailbox is new.
         epoch: Epoch,
     },
-    /// Changes the uploaders of a file. Since level 3.
+    /// Changes the uploaders of a file.
     Uploaders {
         /// The file.
         file: uploaders::FileKey,
@@ -176,46 +176,46 @@ pub enum Change {
         /// The epoch to assign if the mailbox is new.
         epoch: Epoch,
     },
-    /// Lets a device count as seen until it detaches or the leader's term ends. Since level 3.
+    /// Lets a device count as seen until it detaches or the leader's term ends.
     Attach(DeviceId),
-    /// Ends the attachment of a device. Since level 3.
+    /// Ends the attachment of a device.
     Detach {
         /// The device.
         device: DeviceId,
         /// Time of the device's last sign of life.
         seen: Timestamp,
     },
-    /// Changes a mailbox of reports. Since level 3.
+    /// Changes a mailbox of reports.
     Report {
         /// The change.
         call: Box<moderation::Call>,
         /// The epoch to assign if the mailbox is new.
         epoch: Epoch,
     },
-    /// Changes the total size of an account's files. Since level 3.
+    /// Changes the total size of an account's files.
     FileCharge {
         /// The change.
         charge: Box<uploaders::Charge>,
         /// The epoch to assign if the mailbox is new.
         epoch: Epoch,
     },
-    /// Changes the standing of an account. Since level 4.
+    /// Changes the standing of an account.
     Standing(Box<standing::Call>),
-    /// Creates or changes a bot, or changes the list of an owner. Since level 4.
+    /// Creates or changes a bot, or changes the list of an owner.
     Bots {
         /// The change.
         call: Box<bots::Call>,
         /// The epoch to assign if the mailbox is new.
         epoch: Epoch,
     },
-    /// Begins a new epoch after a rollback, and ends the sessions. Since level 5.
+    /// Begins a new epoch after a rollback, and ends the sessions.
     Renew {
         /// The new epoch.
         epoch: Epoch,
         /// Whether a device has reported the rollback. Such renewals are rate-limited.
         is_reported: bool,
     },
-    /// Records that a subscribed browser reports its looks. Since level 6.
+    /// Records that a subscribed browser reports its looks.
     AddLookingBrowser(DeviceId),
 }
 
@@ -243,57 +243,6 @@ impl Change {
                 | Self::Detach { .. }
                 | Self::EndMessages(_)
         )
-    }
-
-    /// Returns whether a level knows this change, or a form of it.
-    #[must_use]
-    pub fn is_known_at(&self, level: u8) -> bool {
-        match self {
-            Self::Revoke(_)
-            | Self::EraseMessage { .. }
-            | Self::EndMessages(_)
-            | Self::Subscribe { .. }
-            | Self::EndSubscription(_) => level >= 2,
-            Self::Attach(_) | Self::Detach { .. } => level >= last_seen::LEVEL,
-            Self::SignIn { .. } => level >= sign_in::LEVEL,
-            Self::Report { .. } => level >= moderation::LEVEL,
-            Self::Standing(_) => level >= standing::LEVEL,
-            Self::Bots { .. } => level >= bots::LEVEL,
-            Self::Renew { .. } => level >= rollback::LEVEL,
-            Self::AddLookingBrowser(_) => level >= push::LOOKS_LEVEL,
-            Self::Keys { call, .. } => level >= call.level(),
-            Self::Uploaders { .. } | Self::FileCharge { .. } => level >= uploaders::LEVEL,
-            Self::People(call) => level >= call.level(),
-            Self::Directory(_) => level >= directory::LEVEL,
-            Self::Group { call, .. } => level >= call.level(),
-            Self::Append { .. }
-            | Self::Register { .. }
-            | Self::Connect { .. }
-            | Self::Acknowledge { .. }
-            | Self::Read { .. }
-            | Self::RemoveDevice(_)
-            | Self::Expire
-            | Self::Open { .. }
-            | Self::Password { .. }
-            | Self::Erase => true,
-            // `at_level` has an older form of these.
-            Self::ReadOn { .. }
-            | Self::LogIn { .. }
-            | Self::ChangePassword { .. }
-            | Self::LogOutDevice { .. } => true,
-        }
-    }
-
-    /// Returns this change in a form that a level knows.
-    #[must_use]
-    pub fn at_level(self, level: u8) -> Self {
-        match self {
-            Self::ReadOn { conv, seq, .. } if level < 2 => Self::Read { conv, seq },
-            Self::LogIn { device, epoch, .. } if level < 2 => Self::Connect { device, epoch },
-            Self::ChangePassword { old, new, .. } if level < 2 => Self::Password { old, new },
-            Self::LogOutDevice { device, .. } if level < 2 => Self::RemoveDevice(device),
-            change => change,
-        }
     }
 }
 

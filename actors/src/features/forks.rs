@@ -1,4 +1,4 @@
-//! Forks: the earlier epochs of a user's log, and how far each shares its entries. Since level 6.
+//! Forks: the earlier epochs of a user's log, and how far each shares its entries.
 //!
 //! A renewal or a restore begins a new epoch, but keeps the entries and their numbers. Devices record
 //! gaps, deletions and the contents of backups by these numbers. With the forks, such a record stays
@@ -13,15 +13,13 @@ use super::{Applied, Events, Feature, Features, Now};
 use crate::ids::{Epoch, Number};
 use crate::lazy_box::Empty;
 
-/// First level that records forks.
-pub(crate) const LEVEL: u8 = 6;
 /// Maximum number of forks of a log. The oldest ones are forgotten.
 const FORKS_MAX: usize = 16;
 
 requests! {
     /// Lists the earlier epochs of a log, oldest first, each with its newest shared entry.
-    ListForks {} -> Vec<(Epoch, Number)>, to User, level LEVEL,
-        |view| reply(view.since(LEVEL)?.account()?.forks.0.clone());
+    ListForks {} -> Vec<(Epoch, Number)>, to User,
+        |view| reply(view.account()?.forks.0.clone());
 }
 
 /// Earlier epochs, oldest first, each with the newest entry that the present log has taken over.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::Timestamp;
+use crate::migration;
 
 /// Retention times. Part of the shard's replicated state, so that all replicas agree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,11 +43,11 @@ pub struct Now {
 impl Now {
     /// Returns the time of new data. `newest` is the time of the newest data before it.
     ///
-    /// Times of level 1 never decrease. From level 2 on they follow a clock that was ahead and is
-    /// set right. Only the numbers `n` and `seq` tell the order.
+    /// Times follow a clock that was ahead and is set right. Only the numbers `n` and `seq` tell the
+    /// order.
     #[must_use]
     pub(crate) fn time_after(&self, newest: Timestamp) -> Timestamp {
-        if self.level < 2 { self.wall.max(newest) } else { self.wall }
+        if migration::counts_elapsed_time(self.level) { self.wall } else { self.wall.max(newest) }
     }
 
     /// Returns whether `span` has passed since `at`.

@@ -1,5 +1,4 @@
 //! Own messages: the owner's newest messages in groups, by which replies to them are recognised.
-//! Since level 6.
 //!
 //! The log has the same messages, but it may be on disk. Each member of a group would have to read
 //! it for each reply.
@@ -11,9 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::{Applied, Events, Feature, Features, Now};
 use crate::ids::{Kind, MessageId};
 use crate::lazy_box::Empty;
+use crate::migration;
 
-/// First level that records own messages.
-const LEVEL: u8 = 6;
 /// Maximum number of messages. The oldest ones are forgotten.
 pub(crate) const OWN_MESSAGES_MAX: usize = 64;
 
@@ -33,7 +31,7 @@ impl OwnMessages {
 impl Features {
     /// Records a message of the owner in a group, if a reply to it could cause a notification.
     pub(crate) fn record_own_message(&mut self, mid: MessageId, kind: &Kind, level: u8) {
-        if level < LEVEL || kind.is_silent() || self.is_writer() {
+        if !migration::records_own_messages(level) || kind.is_silent() || self.is_writer() {
             return;
         }
         let suffixes = &mut self.own_messages.0;

@@ -16,8 +16,8 @@ pub trait Request {
     /// Recipient: an [`Address`] of a mailbox, or a whole shard.
     type Owner;
 
-    /// Returns the level that the leader's program must know. No older program gets the request.
-    fn level(&self) -> u8;
+    /// Level that the shard must have. No program without it gets the request.
+    const LEVEL: u8;
 }
 
 /// Kind of mailbox that a request is sent to.
@@ -76,6 +76,8 @@ pub(crate) mod to {
 
 /// Declares requests: fields, reply, recipient, level, and the rule that answers the request from a
 /// [`View`]. A request without a rule needs a handler in `shard/leader/questions.rs`.
+///
+/// Only a request that the floor lacks names its level: `to User, level N`.
 macro_rules! requests {
     ($(
         $(#[$doc:meta])*
@@ -83,7 +85,7 @@ macro_rules! requests {
         $(, |$view:pat_param| $plan:expr)?;
     )*) => {$(
         requests!(@type $(#[$doc])* $name $fields);
-        requests!(@request $name $fields $reply, $owner $(, $level)?);
+        requests!(@request $name $reply, $owner $(, $level)?);
         $(requests!(@rule $name $fields $view, $plan);)?
     )*};
     (@type $(#[$doc:meta])* $name:ident {}) => {
@@ -97,28 +99,15 @@ macro_rules! requests {
         #[allow(missing_docs, reason = "the text of the request explains its fields")]
         pub struct $name { $(pub $field: $type),+ }
     };
-    (@request $name:ident $fields:tt $reply:ty, $owner:ident) => {
-        compile_error!(concat!(
-            "request `", stringify!($name), "` has no level; after its recipient, write ",
-            "`, level N` with the first level whose programs know the request"
-        ));
+    (@request $name:ident $reply:ty, $owner:ident) => {
+        requests!(@request $name $reply, $owner, $crate::level::FLOOR);
     };
-    (@request $name:ident { $($field:ident: $type:ty),* } $reply:ty, $owner:ident, $level:expr) => {
-        impl $name {
-            #[allow(unused_variables, reason = "few levels depend on a field")]
-            #[allow(clippy::borrowed_box, clippy::ptr_arg, reason = "fields have any type")]
-            pub(crate) fn level_of($($field: &$type),*) -> u8 {
-                $level
-            }
-        }
-
+    (@request $name:ident $reply:ty, $owner:ident, $level:expr) => {
         impl $crate::features::request::Request for $name {
             type Reply = $reply;
             type Owner = $crate::features::request::to::$owner;
 
-            fn level(&self) -> u8 {
-                Self::level_of($(&self.$field),*)
-            }
+            const LEVEL: u8 = $level;
         }
     };
     (@rule $name:ident { $($field:ident: $type:ty),* } $view:pat_param, $plan:expr) => {
@@ -197,8 +186,6 @@ pub(crate) struct View<'a> {
     pub(crate) features: Option<&'a Features>,
     pub(crate) group: Option<&'a Group>,
     pub(crate) is_erased: bool,
-    /// Level of the shard.
-    pub(crate) level: u8,
     /// Epoch for a mailbox that the request creates.
     pub(crate) epoch: Epoch,
 }
@@ -222,10 +209,5 @@ impl<'a> View<'a> {
     /// Returns the features of an account that is not erased, like `known`.
     pub(crate) fn account(&self) -> Result<&'a Features, Failure> {
         self.live()?.known()
-    }
-
-    /// Refuses a shard below a level.
-    pub(crate) fn since(&self, level: u8) -> Result<&Self, Failure> {
-        if self.level < level { Err(Refusal::Upgrading.into()) } else { Ok(self) }
     }
 }

@@ -18,22 +18,20 @@ use super::{Applied, Events, Feature, Features, Now};
 use crate::ids::{Number, Timestamp, UserId};
 use crate::message::EntryMark;
 
-/// First level that knows marks and renewals.
-pub(crate) const LEVEL: u8 = 5;
 /// Minimum time between two renewals that devices cause. Any client can forge a mark.
 const REPORTS_APART: Duration = Duration::from_hours(6);
 
 requests! {
     /// Gets the mark of an entry, if that is in memory.
-    GetMark { n: Number } -> Option<EntryMark>, to User, level LEVEL;
+    GetMark { n: Number } -> Option<EntryMark>, to User;
 
     /// Renews a mailbox at the request of an operator.
-    RenewMailbox {} -> (), to Any, level LEVEL,
+    RenewMailbox {} -> (), to Any,
         |view| propose(Change::Renew { epoch: view.epoch, is_reported: false });
 
     /// Lists a page of the owners of all mailboxes in alphabetical order, and whether more follow.
     ListMailboxes { after: Option<UserId>, limit: u16 } -> (Vec<UserId>, bool),
-        to Shard, level LEVEL;
+        to Shard;
 }
 
 /// Time of the last renewal that a device has caused. 0 if there was none.

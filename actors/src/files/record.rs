@@ -69,7 +69,7 @@ impl Stored {
         Self { size: 0, sha256: [0; 32], sealed: false, until: Timestamp(0), blocked: true };
 
     /// Returns the description of a deleted file. It replaces the copies that expire at `upto` or
-    /// earlier, and expires with them. Only clusters of level 3 have tombstones.
+    /// earlier, and expires with them.
     #[must_use]
     pub const fn tombstone(upto: Timestamp) -> Self {
         Self { until: if upto.0 == 0 { Timestamp(1) } else { upto }, ..Self::BLOCKED }

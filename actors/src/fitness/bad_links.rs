@@ -34,7 +34,7 @@ pub(super) fn blamed_ends(reports: &Reports) -> BTreeMap<NodeId, Cause> {
             let queues = reports.keys().filter(|peer| has_queue(reports, *node, **peer)).count();
             // Only the sender sees a queue, and the thin line is more likely that of the receiver.
             let named = reports.values().filter(|it| it.bad_links.contains_key(node)).count();
-            // A node without reports runs an earlier release, and cannot give way.
+            // A node without reports may be unable to give way.
             (count, reports.contains_key(node), Standing::of(reports, *node), queues, named, *node)
         });
         let Some((node, peer, fault)) = worst else { return blamed };

@@ -60,7 +60,7 @@ pub struct Observation {
     pub is_ready: bool,
     /// All other nodes of the cluster, each with its link if that is up.
     pub peers: BTreeMap<NodeId, Option<Link>>,
-    /// Last reports of the running other nodes. Nodes of earlier releases send none.
+    /// Last reports of the running other nodes. A new link has none yet.
     pub reports: Reports,
 }
 
@@ -158,10 +158,10 @@ impl Rules {
     /// Returns all present causes.
     fn causes(&self, Observation { disk, peers, reports, .. }: &Observation) -> Vec<Cause> {
         // A disk that hangs for seconds stands out even among nodes that send no figures.
-        let older =
+        let silent =
             peers.iter().filter(|(peer, link)| link.is_some() && !reports.contains_key(peer));
         let waits = reports.values().map(|report| report.wait);
-        let usual_wait = upper_median(waits.chain(older.map(|_| Duration::ZERO)));
+        let usual_wait = upper_median(waits.chain(silent.map(|_| Duration::ZERO)));
         let still_hangs = self.unfit.is_some_and(Unfit::has_hung_disk);
         let hung = disk.unfinished.iter().filter(|(operation, age)| {
             **age >= hangs_after(**operation) && (still_hangs || stands_out(**age, usual_wait))

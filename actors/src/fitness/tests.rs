@@ -22,7 +22,7 @@ struct Machine {
     boot: u64,
     runs: bool,
     /// Whether the node runs a release without reports.
-    is_older: bool,
+    is_silent: bool,
     is_ready: bool,
     hung: Option<(Operation, Duration)>,
     flush: Duration,
@@ -44,7 +44,7 @@ impl Cluster {
             reports: Reports::new(),
             boot: 1,
             runs: true,
-            is_older: false,
+            is_silent: false,
             is_ready: true,
             hung: None,
             flush: ms(2),
@@ -81,7 +81,7 @@ impl Cluster {
             let relays = |third: &u16| self.is_linked(me, *third) && self.is_linked(*third, node);
             self.is_linked(me, node) || self.machines.keys().any(relays)
         };
-        let reports = others().filter(|(node, it)| !it.is_older && is_heard(**node));
+        let reports = others().filter(|(node, it)| !it.is_silent && is_heard(**node));
         let unfinished = own.hung.map(|(operation, since)| (operation, self.now - since));
         Observation {
             disk: DiskWaits {
@@ -105,7 +105,7 @@ impl Cluster {
         let end = self.now + ms(span_ms);
         while self.now + EVERY <= end {
             self.now += EVERY;
-            let running = self.machines.iter().filter(|(_, it)| it.runs && !it.is_older);
+            let running = self.machines.iter().filter(|(_, it)| it.runs && !it.is_silent);
             let seen: Vec<_> = running.map(|(node, _)| (*node, self.observation(*node))).collect();
             for (node, seen) in seen {
                 let (now, machine) = (self.now, self.node(node));
@@ -370,9 +370,9 @@ fn a_failing_node_takes_the_place_of_a_recovering_one() {
 }
 
 #[test]
-fn a_hung_disk_is_found_among_nodes_of_an_earlier_release() {
+fn a_hung_disk_is_found_among_nodes_without_reports() {
     let mut cluster = Cluster::of(3);
-    [1, 2].into_iter().for_each(|node| cluster.node(node).is_older = true);
+    [1, 2].into_iter().for_each(|node| cluster.node(node).is_silent = true);
     cluster.node(3).flush = ms(500);
     cluster.stays_fit(30_000);
     cluster.hang(3, Operation::Flush);

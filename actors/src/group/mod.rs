@@ -16,8 +16,7 @@ pub(crate) use queue::turn;
 pub use queue::{GroupQueue, HeldMessage, Input, Output};
 
 pub use crate::features::groups::{
-    AccessRules, Blocks, ENCRYPTION_LEVEL, FormerMembers, Group, Removals, Roster, SenderLookup,
-    Watermarks,
+    AccessRules, Blocks, FormerMembers, Group, Removals, Roster, SenderLookup, Watermarks,
 };
 use crate::ids::UserId;
 use crate::mailbox;

@@ -116,12 +116,11 @@ impl Mailbox {
     }
 
     /// Returns a mailbox as the rules of requests see it.
-    pub(crate) fn view(mailbox: Option<&Self>, level: u8, epoch: Epoch) -> View<'_> {
+    pub(crate) fn view(mailbox: Option<&Self>, epoch: Epoch) -> View<'_> {
         View {
             features: mailbox.map(|mailbox| &mailbox.features),
             group: mailbox.and_then(Self::group),
             is_erased: mailbox.is_some_and(Self::is_erased),
-            level,
             epoch,
         }
     }

@@ -1,5 +1,5 @@
-//! Backlog size: the number of bytes in the undelivered entries of a log, for the mailbox's quota.
-//! From level 3 on, `shares` counts instead.
+//! Backlog size: the number of bytes in the undelivered entries of a log.
+//! Only the rules of old levels add to it. Later, `shares` counts instead.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,8 +13,7 @@ const STEP_BYTES: u64 = 16 * 1024;
 /// Size of a log's undelivered entries, in steps of about `STEP_BYTES`.
 ///
 /// The value depends only on the log. So it is the same on all replicas that have counted from the
-/// log's beginning. Only the leader's quota check uses it. The outcome of a command must not depend
-/// on it.
+/// log's beginning. The outcome of a command must not depend on it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct BacklogSize {
     bytes: u64,

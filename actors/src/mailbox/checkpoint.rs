@@ -6,20 +6,15 @@
 //!
 //! a list, oldest row first:   sealed runs of about 16 KiB | open runs | newest rows, in the head
 //! ```
-//! From level 2 on, the head begins with its level (see `crate::level`). Runs have no level: their
-//! rows never change their form.
+//! The head begins with its level (see `crate::level`), and has sections (`sectioned_head`). Runs have
+//! no level: their rows never change their form.
 //!
 //! Each checkpoint writes the changed chunks of the head. Open runs are merged as the list grows
 //! (`list_writer`). Sealed runs are only deleted as a whole. A sealed run of log entries changes
 //! when messages in it are erased (`erasure::purge`).
 //!
-//! Levels 1 and 2 have five lists: log, ledger, message ids, conversation index and erased messages.
-//! From level 3 on, the other data that grows with messages is in lists, too. The tenth part of the
-//! head then describes all lists, and their fields in the earlier parts are empty.
-//!
-//! From level 6 on, the data that grows with groups and their members is in lists, too
-//! (`group_lists`, `groups::memberships`). The head then has another layout (`sectioned_head`). A
-//! mailbox gets this form with its first checkpoint at that level.
+//! All data that grows with messages, groups or members is in lists. A mailbox of an old level gets
+//! this form with its next checkpoint (`migration`).
 
 mod erasure_part;
 mod fuzz_target;
@@ -29,6 +24,7 @@ mod list_reader;
 mod list_writer;
 mod loader;
 mod mailbox_copy;
+mod migration;
 mod paged_lists;
 mod rows;
 mod run_copy;
@@ -47,7 +43,7 @@ pub use loader::{Loader, account_summary, profile};
 pub(crate) use mailbox_copy::{MailboxCopy, key_prefix};
 pub use paged_lists::RowRun;
 pub(super) use rows::List;
-use rows::{ListHead, ListRuns, RunList, Runs};
+use rows::{ListRuns, RunList, Runs};
 pub(crate) use run_copy::{RowSource, RunCopy, RunKey};
 pub(crate) use salvage::{Values, salvage};
 use serde::{Deserialize, Serialize};
@@ -62,19 +58,14 @@ use super::time_index::TimeIndex;
 use crate::codec::{self, BadBytes};
 use crate::features::contacts::Peers;
 use crate::features::devices::Devices;
-use crate::features::groups::{AccessRules, ENCRYPTION_LEVEL, Group};
+use crate::features::groups::{AccessRules, Group};
 use crate::features::password::Password;
 use crate::ids::{Epoch, Number, Seq, Timestamp, UserId};
 use crate::lazy_box::Empty as _;
-use crate::level;
+use crate::level::FLOOR;
 use crate::message::access::Access;
-use crate::message::{Entry, gaps, privacy};
+use crate::message::{Entry, privacy};
 use crate::tracked_queue::TrackedQueue;
-
-/// First level at which a checkpoint writes only the new rows of each list.
-const LISTS_LEVEL: u8 = 3;
-/// First level at which memberships and the collections of a group are lists.
-const GROUP_LISTS_LEVEL: u8 = 6;
 
 /// A key and its value.
 pub type Pair = (Vec<u8>, Vec<u8>);
@@ -117,10 +108,6 @@ impl CheckpointIndex {
             keys.extend(runs.firsts().map(|first| run_key(owner, list, first)));
         }
         keys
-    }
-
-    fn run_list(&self, list: List) -> RunList {
-        self.lists.get(list).into()
     }
 }
 
@@ -252,40 +239,30 @@ pub fn entries(bytes: &[u8]) -> Result<Vec<Entry>, BadBytes> {
     codec::decode_all(bytes)
 }
 
-/// Returns the changes that a checkpoint must write for this mailbox, in the format of a level.
-/// `stored` and the log then record these runs as written.
+/// Returns the changes that a checkpoint must write for this mailbox, in the format of a level,
+/// or of the floor if that is higher. `stored` and the log then record these runs as written.
 pub fn save(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, level: u8) -> Changes {
     let owner = mailbox.features.owner.clone();
-    let mut writer = ListWriter::new(&owner, level, &mut stored.lists);
+    let mut writer = ListWriter::new(&owner, &mut stored.lists);
     let Mailbox { log, ledger, cids, conversations, erasures, .. } = &mut *mailbox;
     writer.log(log);
     writer.rows(List::Ledger, ledger.first(), |start| ledger.from(start));
     writer.rows(List::Cids, cids.first(), |start| cids.from(start));
     writer.rows(List::Conversations, conversations.first(), |start| conversations.rows_from(start));
     writer.rows(List::Erasures, erasures.first(), |start| erasures.from(start));
-    if level >= LISTS_LEVEL {
-        save_queues(mailbox, &mut writer);
-        save_shares(mailbox, &mut writer);
-        paged_lists::save_summaries(mailbox, &mut writer);
-    }
-    if level >= gaps::LEVEL {
-        let mut unused = TrackedQueue::NEW;
-        let trimmed = mailbox.features.gaps.used().map_or(&mut unused, |gaps| &mut gaps.trimmed);
-        writer.queue(List::Trimmed, trimmed);
-    }
-    if level >= GROUP_LISTS_LEVEL {
-        mailbox.memberships.save(&mut writer, mailbox.log.head());
-        mailbox.group.iter_mut().for_each(|group| group_lists::save(group, &mut writer));
-    }
+    save_queues(mailbox, &mut writer);
+    save_shares(mailbox, &mut writer);
+    paged_lists::save_summaries(mailbox, &mut writer);
+    let mut unused = TrackedQueue::NEW;
+    let trimmed = mailbox.features.gaps.used().map_or(&mut unused, |gaps| &mut gaps.trimmed);
+    writer.queue(List::Trimmed, trimmed);
+    mailbox.memberships.save(&mut writer, mailbox.log.head());
+    mailbox.group.iter_mut().for_each(|group| group_lists::save(group, &mut writer));
     let (lists, mut changes) = writer.finish();
-    match level {
-        ..GROUP_LISTS_LEVEL => save_head(mailbox, stored, &lists, level, &mut changes),
-        _ => sectioned_head::save(mailbox, stored, &lists, level, &mut changes),
-    }
+    sectioned_head::save(mailbox, stored, &lists, level.max(FLOOR), &mut changes);
     changes
 }
 
-/// Writes the lists that are part of the head below level 3.
 fn save_queues(mailbox: &mut Mailbox, writer: &mut ListWriter<'_>) {
     writer.queue(List::LogRuns, &mut mailbox.log.sealed);
     let (changed, counters) = mailbox.features.peers.changes();
@@ -309,73 +286,9 @@ fn save_shares(mailbox: &mut Mailbox, writer: &mut ListWriter<'_>) {
     writer.queue(List::Additions, &mut shares.additions);
 }
 
-/// Writes a head of the levels 1 to 5.
-fn save_head(
-    mailbox: &Mailbox,
-    stored: &mut CheckpointIndex,
-    lists: &[ListHead],
-    level: u8,
-    changes: &mut Changes,
-) {
-    let mut tail = Tail { first_cid: mailbox.cids.first(), ..Tail::default() };
-    let (head, index, erasures) = if level >= LISTS_LEVEL {
-        (bare_head(mailbox), bare_index(mailbox), RunList::default())
-    } else {
-        (tail.backlog, tail.cids) = (mailbox.backlog.clone(), stored.run_list(List::Cids));
-        (head(mailbox, stored), index(mailbox, stored), stored.run_list(List::Erasures))
-    };
-    let mut bytes = level::encode(level, &(head, tail, groups(mailbox), index, referred(mailbox)));
-    // Sixth part of a head: block list, privacy settings and profile.
-    codec::append(&mut bytes, &*mailbox.features.settings);
-    if level >= 2 {
-        // Seventh part: the owner's logins.
-        codec::append(&mut bytes, mailbox.access());
-        // Eighth part: members who can post in a group, and the group's link.
-        codec::append(&mut bytes, &group_access(mailbox));
-        codec::append(&mut bytes, &ErasurePart::of(mailbox, erasures));
-        if level >= LISTS_LEVEL {
-            if let Some(group) = &mailbox.group {
-                append_group_part(&mut bytes, group, level);
-            }
-            codec::append(&mut bytes, &lists);
-            codec::append(&mut bytes, &mailbox.features.settings.options);
-        }
-        mailbox.features.parts().for_each(|part| part(&mut bytes));
-    }
-    stored.head.write(&mailbox.features.owner, [&bytes[..]].into_iter(), changes);
-}
-
-/// Appends the part that only the head of a group has, from level 3 on.
-fn append_group_part(bytes: &mut Vec<u8>, group: &Group, level: u8) {
-    codec::append(bytes, &(group.removals(), group.blocks()));
-    if level >= ENCRYPTION_LEVEL {
-        codec::append(bytes, &(group.is_encrypted(), group.bots(), group.blocked_senders()));
-    }
-    if level >= gaps::LEVEL {
-        codec::append(bytes, group.expired());
-    }
-}
-
 /// Returns a value that is encoded like `Groups`.
 const fn groups(mailbox: &Mailbox) -> (&Memberships, &Option<Box<Group>>) {
     (&mailbox.memberships, &mailbox.group)
-}
-
-/// Returns the fourth part of a head with its lists, as levels 1 and 2 store it.
-fn index(mailbox: &Mailbox, stored: &CheckpointIndex) -> Index {
-    let conversations = mailbox.conversations.head().clone();
-    Index { conversations, rows: stored.run_list(List::Conversations), ..bare_index(mailbox) }
-}
-
-/// Returns the fourth part of a head without its lists.
-fn bare_index(mailbox: &Mailbox) -> Index {
-    let joined = mailbox.group.as_ref().map_or_else(BTreeMap::new, |group| group.joined().clone());
-    Index {
-        conversations: mailbox.conversations.head().without_lists(),
-        rows: RunList::default(),
-        joined,
-        erased: mailbox.erased,
-    }
 }
 
 fn referred(mailbox: &Mailbox) -> ReferencePart {
@@ -387,33 +300,15 @@ fn group_access(mailbox: &Mailbox) -> AccessRules {
     access.unwrap_or_default()
 }
 
-/// Returns the sizes of the last three parts of a head in bytes, last one first.
-#[cfg(test)]
-pub(super) fn last_bytes(mailbox: &Mailbox, stored: &CheckpointIndex) -> [usize; 3] {
-    let index = codec::encode(&index(mailbox, stored));
-    let people = codec::encode(&*mailbox.features.settings);
-    [people.len(), codec::encode(&referred(mailbox)).len(), index.len()]
-}
-
-/// Returns the first part of a head with its lists, as levels 1 and 2 store it.
-fn head(mailbox: &Mailbox, stored: &CheckpointIndex) -> Head {
-    Head {
-        peers: mailbox.features.peers.clone(),
-        settled: mailbox.settled.clone(),
-        arrived: mailbox.arrived.clone(),
-        sealed: mailbox.log.sealed.clone(),
-        open_log: stored.run_list(List::Log).open.map(Number),
-        rows: stored.run_list(List::Ledger),
-        ..bare_head(mailbox)
-    }
-}
-
-/// Returns the first part of a head without its lists.
-fn bare_head(mailbox: &Mailbox) -> Head {
+/// Returns the first part of a head with its lists, but without the runs of this replica.
+fn digested_head(mailbox: &Mailbox) -> Head {
     Head {
         password: mailbox.features.password.clone(),
         devices: mailbox.features.devices.clone(),
+        peers: mailbox.features.peers.clone(),
         delivered: mailbox.delivered,
+        settled: mailbox.settled.clone(),
+        arrived: mailbox.arrived.clone(),
         low: mailbox.log.low(),
         head: mailbox.log.head(),
         newest_at: mailbox.log.newest_at(),
@@ -445,13 +340,11 @@ pub(crate) fn digest_without_paged_rows(mailbox: &Mailbox) -> u64 {
 }
 
 fn digest_with(mailbox: &Mailbox, paged_rows: impl FnOnce(&mut Vec<u8>)) -> u64 {
-    let mut head = head(mailbox, &CheckpointIndex::default());
-    head.sealed = TrackedQueue::NEW;
-    let mut bytes = codec::encode(&head);
+    let mut bytes = codec::encode(&digested_head(mailbox));
     codec::append(&mut bytes, &groups(mailbox));
     codec::append(&mut bytes, &referred(mailbox));
     codec::append(&mut bytes, &*mailbox.features.settings);
-    // Without these parts, states of level 1 keep their hash.
+    // Unused parts are left out, so that the states of older levels keep their hash.
     if *mailbox.access() != Access::new() {
         codec::append(&mut bytes, mailbox.access());
     }
@@ -468,7 +361,7 @@ fn digest_with(mailbox: &Mailbox, paged_rows: impl FnOnce(&mut Vec<u8>)) -> u64 
     let group_access = group_access(mailbox);
     if group_access != AccessRules::default() {
         codec::append(&mut bytes, &group_access);
-        group_access.parts_of_level_6().iter().for_each(|parts| codec::append(&mut bytes, parts));
+        group_access.control_parts().iter().for_each(|parts| codec::append(&mut bytes, parts));
     }
     mailbox.features.digest(&mut bytes);
     mailbox.features.devices.attachments().iter().for_each(|term| codec::append(&mut bytes, term));

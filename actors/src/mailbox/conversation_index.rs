@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{Conversation, MessageId, Number, Timestamp, millis};
 use crate::lazy_box::Empty;
-use crate::message::gaps::{CHANGES_LEVEL, DroppedEntry, Loss};
+use crate::message::gaps::{DroppedEntry, Loss};
 use crate::message::{Entry, EntryKind};
+use crate::migration;
 use crate::tracked_queue::TrackedQueue;
 
 /// Number of entries between two recorded arrival times.
@@ -22,7 +23,7 @@ const NONE: u32 = 0;
 /// Bit of a row that marks a silent message.
 const SILENT: u32 = 1 << 31;
 /// Role bits of an erasure that leaves a gap when the log drops it. It has no other role in its
-/// conversation. Since level 6.
+/// conversation.
 const ERASURE: u32 = 3;
 
 /// Role of an entry in its conversation.
@@ -190,8 +191,8 @@ impl ConversationIndex {
         id
     }
 
-    /// Returns the newest message of each conversation among the entries up to `last`, and from
-    /// level 6 on its newest change, in ascending order. Ignores silent messages.
+    /// Returns the newest message of each conversation among the entries up to `last`, and its
+    /// newest change, in ascending order. Ignores silent messages.
     pub(super) fn newest_up_to(
         &self,
         last: Number,
@@ -201,7 +202,7 @@ impl ConversationIndex {
         let (mirror, mut by_id) = (self.mirror(mirror), BTreeMap::new());
         for (n, row) in (self.first()..=last.0).zip(&self.rows) {
             if let Some((id, loss)) = loss_of(*row, mirror)
-                && (loss == Loss::Message || level >= CHANGES_LEVEL)
+                && (loss == Loss::Message || migration::records_dropped_changes(level))
             {
                 by_id.insert((id, loss), DroppedEntry::new(Number(n), loss));
             }

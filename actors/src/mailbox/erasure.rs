@@ -5,7 +5,7 @@
 //!
 //! Erasure has two phases. *Hiding* is a replicated change: the mailbox adds the message to its
 //! `ErasedIds`, and no reader gets the content from then on. The *purge* follows on each replica by
-//! itself, and removes the content from the disk. Messages can be erased from level 2 on.
+//! itself, and removes the content from the disk.
 //!
 //! Files without a folder are in `mailbox/erasure/`. Other paths are relative to `actors/src/`,
 //! except for `src/` and `docs/` at the top of the repository.

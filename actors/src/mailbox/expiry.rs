@@ -6,7 +6,7 @@ use super::rules::{Effect, Mailbox, Now, Policy};
 use super::time_index::{TimeMark, to_the_end_of};
 use crate::features::groups::Group;
 use crate::ids::{Number, Owner, Timestamp};
-use crate::message::gaps;
+use crate::migration;
 use crate::packet::EnvelopeKind;
 
 impl Policy {
@@ -127,7 +127,7 @@ impl Mailbox {
         self.delivered = self.delivered.max(n);
         self.free_room(n);
         // A bot sends no receipts to groups.
-        let reports = level >= gaps::LEVEL && self.features.bot().is_none();
+        let reports = migration::records_gaps(level) && self.features.bot().is_none();
         self.memberships.expire_to(n, |group, range, delivered| {
             if reports {
                 self.features.gaps.add_unreported(group.clone(), range, delivered);
@@ -146,7 +146,11 @@ impl Mailbox {
     fn forget_gone(&mut self, level: u8) {
         let low = self.log.low();
         let before = Number(self.conversations.first() - 1);
-        if before < low && level >= gaps::LEVEL && self.features.owner.is_user() && !self.erased {
+        if before < low
+            && migration::records_gaps(level)
+            && self.features.owner.is_user()
+            && !self.erased
+        {
             let newest = self.conversations.newest_up_to(low, Some(&self.mirror()), level);
             self.features.gaps.add_trimmed(before, low, newest);
         }

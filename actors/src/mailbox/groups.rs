@@ -8,14 +8,13 @@ pub(super) use memberships::{Membership, Memberships, adds_user};
 
 use super::dedup_ledger::{Ledger, Row};
 use super::rules::{Effect, Fanout, Mailbox, Now};
-use crate::features::groups::{BLOCKED_RECEIPTS_LEVEL, DueReceipt, Group, Watermarks};
+use crate::features::groups::{DueReceipt, Group, Watermarks};
 use crate::ids::{Cid, Conversation, GroupId, MessageId, Number, Seq, UserId};
-use crate::message::bots::LEVEL as BOTS_LEVEL;
-use crate::message::group::{CONTROL_LEVEL, Call, News};
+use crate::message::group::{Call, News};
 use crate::message::{
-    Accepted, CidUse, Entry, EntryKind, ErasureTarget, REFERENCES_MAX, Refusal,
-    SILENT_REFERENCES_LEVEL, Send, privacy,
+    Accepted, CidUse, Entry, EntryKind, ErasureTarget, REFERENCES_MAX, Refusal, Send, privacy,
 };
+use crate::migration;
 use crate::packet::EnvelopeKind;
 
 /// Mailbox of a user who is a member of groups.
@@ -69,8 +68,8 @@ impl Mailbox {
             EntryKind::Referred { group, seq, count }
             | EntryKind::ReferredSilent { group, seq, count } => {
                 // A reference names no sender, so it can be from a stranger.
-                let has_no_receipt =
-                    now.level >= privacy::LEVEL && self.features.hides_from_strangers();
+                let has_no_receipt = migration::withholds_receipts(now.level)
+                    && self.features.hides_from_strangers();
                 let Some(known) = self.memberships.get_mut(group) else { return };
                 let (seq, count) = (*seq, (*count).clamp(1, REFERENCES_MAX));
                 if has_no_receipt {
@@ -123,8 +122,10 @@ impl Mailbox {
         // A group learns of a block only by a receipt. Until then, the blocked sender would wait for
         // the owner.
         let reports_block =
-            level >= BLOCKED_RECEIPTS_LEVEL && !self.features.hides_from_strangers();
-        level >= privacy::LEVEL && !reports_block && self.features.hides_delivery(from, is_silent)
+            migration::sends_blocked_receipts(level) && !self.features.hides_from_strangers();
+        migration::withholds_receipts(level)
+            && !reports_block
+            && self.features.hides_delivery(from, is_silent)
     }
 }
 
@@ -163,7 +164,7 @@ impl Mailbox {
         };
         let key = Ledger::key(&send.from, &send.cid);
         held.admit(&send.from, key, send.content.kind.is_silent())?;
-        if now.level >= CONTROL_LEVEL && send.content.claims_admin() {
+        if migration::checks_control(now.level) && send.content.claims_admin() {
             held.admit_as_admin(&send.from, key)?;
         }
         held.record_kind(&send.content.kind, now.level);
@@ -171,10 +172,10 @@ impl Mailbox {
         let n = self.log.head().next();
         let seq = Seq(n.0);
         let (from, mut content) = (send.from, send.content);
-        if now.level >= CONTROL_LEVEL && !held.may_call(&from) {
+        if migration::checks_control(now.level) && !held.may_call(&from) {
             content = content.without_urgency();
         }
-        if now.level >= BLOCKED_RECEIPTS_LEVEL {
+        if migration::sends_blocked_receipts(now.level) {
             held.record_blocked_message(&from, seq);
         }
         let conv = Conversation::Group(group.clone());
@@ -234,13 +235,13 @@ impl Mailbox {
         for (by, news) in plan {
             self.change(by, news, now, effects);
         }
-        if !is_addition || now.level < BOTS_LEVEL {
+        if !is_addition || !migration::knows_bots(now.level) {
             self.send_group_receipts(now, effects);
         }
         Ok(())
     }
 
-    /// Replaces or ends the link. From level 6 on, the members get an entry about that.
+    /// Replaces or ends the link. The members get an entry about that.
     fn change_link(
         &mut self,
         by: &UserId,
@@ -256,7 +257,7 @@ impl Mailbox {
             _ => {}
         }
         let link = group.link();
-        if link != before && now.level >= CONTROL_LEVEL {
+        if link != before && migration::logs_link_changes(now.level) {
             self.change(by.clone(), News::Link(link.is_some()), now, effects);
         }
         Ok(())
@@ -273,10 +274,10 @@ impl Mailbox {
         self.spread(what, None, now, effects);
         let low = Seq(self.log.low().0);
         if let Some(held) = &mut self.group {
-            if now.level >= 2 {
+            if migration::records_former_members(now.level) {
                 held.remember_leaving(&by, &news, seq, low);
             }
-            if now.level >= 3 {
+            if migration::records_removals(now.level) {
                 held.update_removals(&news, at);
             }
             held.after(&by, &news);
@@ -314,7 +315,8 @@ impl Mailbox {
     ) {
         let head = Seq(self.log.head().0);
         let Some(group) = &mut self.group else { return };
-        let has_new_list = group.set_block_list(by, blocked) && now.level >= BLOCKED_RECEIPTS_LEVEL;
+        let has_new_list =
+            group.set_block_list(by, blocked) && migration::sends_blocked_receipts(now.level);
         if has_new_list {
             group.record_earlier_messages(by, &|after, to| senders(&self.ledger, after, to));
         }
@@ -332,7 +334,8 @@ impl Mailbox {
         for DueReceipt { to, marks, unaddressed } in held.sweep_receipts(&posts) {
             let Watermarks { delivered, read } = marks;
             let (group, mut expired) = (group.clone(), held.due_expired(&to, delivered));
-            expired.extend(unaddressed.filter(|_| now.level >= CONTROL_LEVEL));
+            expired
+                .extend(unaddressed.filter(|_| migration::reports_unaddressed_messages(now.level)));
             let what = match expired.is_empty() {
                 true => EnvelopeKind::Ticks { group, delivered, read },
                 false => EnvelopeKind::TicksWithExpired { group, delivered, read, expired },
@@ -345,11 +348,12 @@ impl Mailbox {
 /// Returns whether the members of a large group get a reference to this entry instead of a copy.
 fn may_refer(what: &EntryKind, level: u8) -> bool {
     // A member's mailbox needs the content to keep an invitation, and to ring at once.
-    let needs_copy = match level {
-        ..2 => false,
-        2..SILENT_REFERENCES_LEVEL => what.is_urgent() || what.is_silent(),
-        _ => what.is_urgent() || what.is_invitation(),
+    let needs_content = match migration::refers_to_silent_messages(level) {
+        true => what.is_invitation(),
+        false => what.is_silent(),
     };
+    let needs_copy =
+        migration::copies_in_large_groups(level) && (needs_content || what.is_urgent());
     matches!(what, EntryKind::GroupMessage { .. }) && !needs_copy
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Messages need their invitation, and can be a week younger. So each user has a second mailbox
 //! (`UserId::of_kept_invitations`) whose log has only invitations, and a longer history
-//! (`Policy::history_of_keys`). Since level 5.
+//! (`Policy::history_of_keys`).
 //!
 //! Both mailboxes are in the same shard, and one command changes both
 //! (`shard/state/kept_invitations.rs`). So the copies need no envelopes, which a large group would

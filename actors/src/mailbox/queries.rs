@@ -118,16 +118,8 @@ impl Mailbox {
         self.log.head().0 - self.delivered.max(self.log.low()).0
     }
 
-    /// Returns whether at least `most` undelivered entries wait, without counting group messages.
-    /// So a busy group does not block direct messages to an absent member.
-    #[must_use]
-    pub fn holds(&self, most: u64) -> bool {
-        let all = self.undelivered();
-        all >= most && all.saturating_sub(self.memberships.undelivered()) >= most
-    }
-
     /// Returns the approximate size of the undelivered entries in bytes: never too low, and at most
-    /// 16 KiB too high. Counts only entries from below level 3.
+    /// 16 KiB too high. Counts only entries of old levels.
     #[must_use]
     pub const fn undelivered_bytes(&self) -> u64 {
         self.backlog.bytes()

@@ -3,7 +3,7 @@
 //! An acknowledgement or a read report of the owner sends an envelope to the sender, or to the
 //! group. The receipts for the owner's own messages become entries of the owner's log.
 //!
-//! From level 3 on, these receipts are withheld:
+//! These receipts are withheld:
 //!
 //! - Read receipts, if the owner has turned them off.
 //! - All receipts to blocked users. A group gets the block list, and applies it (`group::blocks`).
@@ -11,7 +11,7 @@
 //!   that are not silent.
 //! - All receipts of a bot to a group.
 //!
-//! From level 5 on, receipts also carry the ranges of expired messages (`features/gaps`).
+//! Receipts also carry the ranges of expired messages (`features/gaps`).
 
 use smallvec::SmallVec;
 
@@ -23,6 +23,7 @@ use crate::features::groups::Watermarks;
 use crate::ids::{Conversation, DeviceId, Number, Seq, UserId};
 use crate::message::EntryKind;
 use crate::message::privacy::{self, BlockList};
+use crate::migration;
 use crate::packet::EnvelopeKind;
 
 impl Mailbox {
@@ -127,7 +128,8 @@ impl Mailbox {
         let senders = rows.chunk_by(|one, next| one.from == next.from);
         for &&Row { ref from, seq, .. } in senders.filter_map(<[_]>::last) {
             let is_silent = self.peer(from).has_only_silent_waiting();
-            let is_told = level < privacy::LEVEL || !self.features.hides_delivery(from, is_silent);
+            let is_told = !migration::withholds_receipts(level)
+                || !self.features.hides_delivery(from, is_silent);
             if let Some(had) = self.features.peers.deliver(from, seq).filter(|_| is_told) {
                 effects.extend(self.receipt_for(from.clone(), had, level));
             }
@@ -154,7 +156,7 @@ impl Mailbox {
     /// Returns the receipt that a sender or a group may get.
     fn receipt_for(&self, to: UserId, had: Watermarks, level: u8) -> Option<Effect> {
         let had = shown(had, self.features.settings.options);
-        if level >= privacy::LEVEL {
+        if migration::withholds_receipts(level) {
             if self.blocks(&to) || !to.is_user() && self.features.bot().is_some() {
                 return None;
             }

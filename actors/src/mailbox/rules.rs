@@ -19,14 +19,15 @@ use super::time_index::TimeIndex;
 use crate::features::change::{Change, Outcome};
 use crate::features::groups::{Group, Roster, Watermarks};
 pub use crate::features::password::ISSUER_MARK;
-use crate::features::{Events, Features, forks};
+use crate::features::{Events, Features};
 pub use crate::features::{Now, Policy};
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 use crate::lazy_box::LazyBox;
 use crate::message::access::Access;
 use crate::message::group::Call;
 use crate::message::people::AccountPart;
-use crate::message::{Accepted, CidUse, Entry, EntryKind, Refusal, Send, gaps};
+use crate::message::{Accepted, CidUse, Entry, EntryKind, Refusal, Send};
+use crate::migration;
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::{Envelope, EnvelopeKind};
 
@@ -109,7 +110,7 @@ pub struct Mailbox {
     pub(super) epoch: Epoch,
     /// Newest entry that at least one device has acknowledged, together with all entries before it.
     pub(super) delivered: Number,
-    /// Size of the entries after `delivered`, below level 3.
+    /// Size of the entries after `delivered`, as old levels count it.
     pub(super) backlog: BacklogSize,
     /// Counters for the limits of the owner and of senders.
     pub(super) shares: LazyBox<Shares>,
@@ -160,7 +161,7 @@ impl Mailbox {
     /// Records that the log of the next epoch has all present entries. Call it before `renew`.
     pub(crate) fn record_fork(&mut self, next: Epoch, level: u8) {
         let is_user = self.features.owner.is_user() && !self.erased;
-        if level >= forks::LEVEL && is_user && next != self.epoch {
+        if migration::records_forks(level) && is_user && next != self.epoch {
             self.features.forks.add(self.epoch, self.log.head());
         }
     }
@@ -339,7 +340,7 @@ impl Mailbox {
             }
             EnvelopeKind::Expired { by, mid, seq } => {
                 let conv = Conversation::User(by);
-                if now.level >= gaps::LEVEL {
+                if migration::records_gaps(now.level) {
                     let expired = [(seq, seq)].into_iter().collect();
                     self.features.gaps.add_expired(conv.clone(), &expired, self.log.head());
                 }

@@ -77,11 +77,6 @@ pub enum Input {
         /// Newest message read. All messages before it count as read, too.
         seq: Seq,
     },
-    /// A device is active.
-    Seen {
-        /// The device.
-        device: DeviceId,
-    },
     /// The outcome of a proposal is known.
     Outcome {
         /// Ticket of the proposal.
@@ -189,10 +184,6 @@ impl SendQueue {
             Input::Acknowledge { device, n, delivers } => {
                 self.acknowledge(device, n);
                 self.merge(if delivers { MERGE } else { MERGE_QUIET }, now, out);
-            }
-            Input::Seen { device } => {
-                self.acknowledge(device, Number(0));
-                self.merge(MERGE_QUIET, now, out);
             }
             Input::Read { device, conv, seq } => {
                 let newest = self.reads.entry(conv).or_default();

@@ -11,7 +11,7 @@ use crate::features::devices::DEVICES_MAX;
 use crate::ids::{
     Cid, Conversation, DeviceId, Epoch, Kind, MessageId, Number, Seq, ShardId, Timestamp, UserId,
 };
-use crate::level::{NEWEST, OLDEST};
+use crate::level::NEWEST;
 use crate::message::{
     Accepted, Content, Entry, EntryKind, Extra, Position, Refusal, Resume, Resumed, Send,
 };
@@ -339,54 +339,11 @@ fn bytes_wait_until_a_device_has_them_or_they_expire() {
 }
 
 #[test]
-fn heads_from_before_people_ids_and_bytes_were_kept_are_read() {
-    let mut bench = Bench { level: 2, ..Bench::new(30) };
-    bench.connect("phone").unwrap();
-    bench.append("alice", "c1").0.unwrap();
-    bench.ack("phone", 1);
-    let mut stored = CheckpointIndex::default();
-    let changes = checkpoint::save(&mut bench.mailbox, &mut stored, OLDEST);
-    let value = |key: &Vec<u8>| changes.puts.iter().find(|(put, _)| put == key).unwrap().1.clone();
-    let mut chunks: Vec<_> = checkpoint::head_keys(&user("bob"), 1).iter().map(value).collect();
-    let [people, referred, index] = checkpoint::last_bytes(&bench.mailbox, &stored);
-    // Removes the last parts of a head one after the other. The result is the format of older
-    // versions, which lacked the block list, large groups, the conversation index, groups, message
-    // ids and byte counts.
-    for (what, count) in [
-        ("people", people),
-        ("posts referred to", referred),
-        ("conversations", index),
-        ("groups", 2),
-        ("ids", 3),
-        ("bytes", 2),
-    ] {
-        let end = chunks[0].len() - count;
-        let gone = chunks[0].split_off(end);
-        assert!(what == "conversations" || gone == vec![0; count], "the mailbox has no {what}");
-        let loader = Loader::new(user("bob"), &chunks).unwrap();
-        let values: Vec<_> = loader.keys().iter().map(value).collect();
-        assert_eq!(loader.finish(&values).unwrap().0, bench.mailbox);
-    }
-}
-
-#[test]
 fn replicas_that_count_bytes_from_different_moments_agree() {
     let mut bench = Bench { level: 2, ..Bench::new(30) };
     bench.connect("phone").unwrap();
     bench.append("alice", "c1").0.unwrap();
-    let mut stored = CheckpointIndex::default();
-    let changes = checkpoint::save(&mut bench.mailbox, &mut stored, OLDEST);
-    let value = |key: &Vec<u8>| changes.puts.iter().find(|(put, _)| put == key).unwrap().1.clone();
-    let mut chunks: Vec<_> = checkpoint::head_keys(&user("bob"), 1).iter().map(value).collect();
-    let (no_ids, no_groups) = (3, 2);
-    let counted = crate::codec::encode(&bench.mailbox.backlog).len() + no_ids + no_groups;
-    let end = chunks[0].len()
-        - counted
-        - checkpoint::last_bytes(&bench.mailbox, &stored).iter().sum::<usize>();
-    chunks[0].truncate(end);
-    let loader = Loader::new(user("bob"), &chunks).unwrap();
-    let values: Vec<_> = loader.keys().iter().map(value).collect();
-    let older = loader.finish(&values).unwrap().0;
+    let older = Mailbox { backlog: Default::default(), ..bench.mailbox.clone() };
     assert_ne!(older.undelivered_bytes(), bench.mailbox.undelivered_bytes());
     assert_eq!(checkpoint::digest(&older), checkpoint::digest(&bench.mailbox));
 }

@@ -2,9 +2,9 @@
 //!
 //! ```text
 //! version | founders | nodes | last | copies | placement | standby | phase | replicas before
-//! phase:   0 settled, 1 changing, or since level 3: 2 | is changing | zones
+//! phase:   0 settled, 1 changing, or 2 | is changing | zones
 //! ```
-//! Programs of level 2 read the phase as a `bool`, so they understand every map without zones.
+//! Without zones, the phase is encoded like a `bool`.
 
 use std::collections::BTreeMap;
 

@@ -34,10 +34,6 @@ use encoding::EncodedMap;
 /// Shard whose log orders the versions of the map. A separate Raft group would need agreed first
 /// members, and an existing cluster has none after its nodes have replaced their disks.
 pub const SHARD: ShardId = ShardId(0);
-/// First level that knows changes of the map.
-pub const LEVEL: u8 = 2;
-/// First level that knows zones.
-pub const ZONES_LEVEL: u8 = 3;
 
 /// Nodes of a cluster, and the placement of its shards.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -182,12 +178,6 @@ impl ClusterMap {
     #[must_use]
     pub const fn is_first(&self) -> bool {
         self.version == 0
-    }
-
-    /// Returns the first level that can read this map.
-    #[must_use]
-    pub fn level(&self) -> u8 {
-        if self.zones.is_empty() { LEVEL } else { ZONES_LEVEL }
     }
 
     /// Returns the zones without which the remaining nodes, and each shard, keep a majority.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::remote_lookup::Candidate;
 use super::{ClusterMap, Contact, Member, Moves, Role};
 use crate::ids::NodeId;
+use crate::level::FLOOR;
 use crate::mutant::{Mutant, is_planted};
 use crate::placement::{Zones, balance};
 
@@ -266,8 +267,8 @@ fn add(next: &mut ClusterMap, names: &[String], situation: &Situation) -> Result
         }
         let waiting = situation.waiting.iter().find(|waiting| waiting.contact.name == *name);
         let waiting = waiting.ok_or_else(|| Refused::NotWaiting(name.clone()))?;
-        if waiting.newest_level < next.level() {
-            return Err(Refused::Outdated(name.clone(), next.level()));
+        if waiting.newest_level < FLOOR {
+            return Err(Refused::Outdated(name.clone(), FLOOR));
         }
         next.last = next.last.next();
         if !next.zones.is_empty() {

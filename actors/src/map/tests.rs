@@ -8,6 +8,7 @@ use super::remote_lookup::Candidate;
 use super::rules::{Refused, Request, Situation, finished, plan};
 use super::*;
 use crate::codec;
+use crate::level::FLOOR;
 
 const SHARDS: u16 = 16;
 
@@ -35,7 +36,7 @@ fn situation(map: &ClusterMap, down: &str) -> Situation {
         contact: contact(name),
         directory: 7,
         free_bytes: Some(100 << 20),
-        newest_level: LEVEL,
+        newest_level: FLOOR,
         zone: None,
     };
     let waiting =
@@ -174,11 +175,11 @@ fn a_rebalance_adopts_the_zones_of_all_nodes_or_of_none() {
     assert!(rebalance(&map, "xxxyyy").unwrap().spare_zones().is_empty());
     assert_eq!(rebalance(&map, "xxxyyz").unwrap().spare_zones(), ["y", "z"]);
     let zoned = rebalance(&map, "xxyyzz").unwrap();
-    assert_eq!((zoned.spare_zones(), zoned.level()), (vec!["x", "y", "z"], ZONES_LEVEL));
+    assert_eq!(zoned.spare_zones(), ["x", "y", "z"]);
     assert_eq!(rebalance(&zoned, "xxyyzz"), Err(Refused::Nothing));
     assert_eq!(begin(&zoned, &Request::Rebalance, "b"), Err(Refused::Down("b".into())));
     let plain = rebalance(&zoned, "").unwrap();
-    assert_eq!((plain.level(), plain.placement), (LEVEL, zoned.placement));
+    assert!(plain.zones.is_empty() && plain.placement == zoned.placement);
 }
 
 #[test]
@@ -191,9 +192,9 @@ fn a_node_joins_a_cluster_with_zones_only_with_its_own() {
         situation.waiting.extend(remote_lookup::Request::open(&sent.seal()).unwrap().waiting);
         plan(&map, &nodes("g", "f"), &situation)
     };
-    assert_eq!(replace(LEVEL, Some("z")), Err(Refused::Outdated("g".into(), ZONES_LEVEL)));
-    assert_eq!(replace(ZONES_LEVEL, None), Err(Refused::NoZone("g".into())));
-    let plan = replace(ZONES_LEVEL, Some("z")).unwrap();
+    assert_eq!(replace(FLOOR - 1, Some("z")), Err(Refused::Outdated("g".into(), FLOOR)));
+    assert_eq!(replace(FLOOR, None), Err(Refused::NoZone("g".into())));
+    let plan = replace(FLOOR, Some("z")).unwrap();
     assert_eq!(plan.receives, [(NodeId(7), 8)].into());
     let ended = finished(&plan.map, &all_moved(&plan.map)).unwrap();
     assert_eq!((ended.spare_zones().len(), ended.zones.of(NodeId(6))), (3, None));

@@ -29,7 +29,7 @@ pub struct Content {
 
 /// Further parts of a message.
 ///
-/// The first two variants are stored like an `Option`, as level 1 does. The others need level 2.
+/// The first two variants are stored like an `Option`, as in the oldest data.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Extra {
     /// No further parts.
@@ -157,21 +157,6 @@ impl Content {
         text.contains(&format!("\"{ADMIN_KEY}\":true"))
     }
 
-    /// Returns whether only shards of level 2 can store the message.
-    #[must_use]
-    pub const fn needs_level_2(&self) -> bool {
-        matches!(
-            self.extra,
-            Extra::Disappearing { .. } | Extra::Erased | Extra::Urgent { ttl_s: Some(_), .. }
-        )
-    }
-
-    /// Returns this content in a form that a level knows. Level 1 knows no urgent messages.
-    #[must_use]
-    pub fn at_level(self: &Arc<Self>, level: u8) -> Arc<Self> {
-        if level < 2 { self.without_urgency() } else { Arc::clone(self) }
-    }
-
     pub(crate) fn without_urgency(self: &Arc<Self>) -> Arc<Self> {
         match &self.extra {
             Extra::Urgent { ttl_s, client } => {
@@ -195,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn client_data_is_stored_as_level_1_does() {
+    fn client_data_is_stored_like_an_option() {
         for client in [None, Some(Box::from("{}"))] {
             assert_eq!(codec::encode(&Extra::new(None, client.clone())), codec::encode(&client));
         }
@@ -203,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn an_urgent_message_is_a_usual_one_at_level_1() {
+    fn urgency_leaves_the_other_parts_of_a_message_as_they_are() {
         for (ttl_s, client) in [(None, None), (None, Some("{}")), (Some(60), Some("{}"))] {
             let extra = Extra::new(ttl_s, client.map(Into::into));
             let kind = Kind::parse("text").unwrap();
@@ -212,8 +197,7 @@ mod tests {
             let urgent = Arc::new(urgent);
             assert!(urgent.is_urgent() && !usual.is_urgent());
             assert_eq!((urgent.extra.ttl_s(), urgent.extra.client()), (ttl_s, client));
-            assert_eq!(urgent.needs_level_2(), ttl_s.is_some());
-            assert_eq!((&*urgent.at_level(1), &*urgent.at_level(2)), (&usual, &*urgent));
+            assert_eq!(*urgent.without_urgency(), usual);
         }
     }
 

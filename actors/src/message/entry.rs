@@ -14,9 +14,6 @@ use crate::ids::{
 /// wait for one shard, and this many still fit into memory.
 pub const REFERENCES_MAX: u32 = 1 << 20;
 
-/// First level at which members of a large group get references to silent messages.
-pub(crate) const SILENT_REFERENCES_LEVEL: u8 = 6;
-
 /// Numbered entry of a user's log. Clients receive it as a durable event of the protocol.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
@@ -132,7 +129,7 @@ pub enum EntryKind {
         /// Number of messages.
         count: u32,
     },
-    /// One of the user's devices has read a conversation (`read`). Since level 2.
+    /// One of the user's devices has read a conversation (`read`).
     Read {
         /// The conversation.
         conv: Conversation,
@@ -141,7 +138,7 @@ pub enum EntryKind {
         /// The device. It does not get the event.
         device: DeviceId,
     },
-    /// A message was erased for everyone (`erased`). Since level 2.
+    /// A message was erased for everyone (`erased`).
     Erased {
         /// The conversation.
         conv: Conversation,
@@ -150,7 +147,7 @@ pub enum EntryKind {
         /// Sequence number of the message.
         seq: Seq,
     },
-    /// Like `Receipt`, in a conversation with expired messages (`receipt`). Since level 5.
+    /// Like `Receipt`, in a conversation with expired messages (`receipt`).
     ReceiptWithExpired {
         /// The conversation.
         conv: Conversation,
@@ -163,7 +160,7 @@ pub enum EntryKind {
         /// Messages that a recipient never received.
         expired: SeqRanges,
     },
-    /// Like `Referred`, for silent messages (`message`). Since level 6.
+    /// Like `Referred`, for silent messages (`message`).
     ReferredSilent {
         /// The group.
         group: GroupId,
@@ -173,7 +170,7 @@ pub enum EntryKind {
         count: u32,
     },
     /// Like `Erased`, for a group message that has disappeared. Only envelopes contain it: members
-    /// log it as `Erased`, which then leaves no gap. Since level 6.
+    /// log it as `Erased`, which then leaves no gap.
     ErasedSilent {
         /// The conversation.
         conv: Conversation,

@@ -45,14 +45,6 @@ impl EntryKind {
         Some(at.after(Duration::from_secs(ttl_s.into())))
     }
 
-    /// Returns whether only shards of level 2 can store this correctly: an erasure, or a message
-    /// that disappears or was erased.
-    #[must_use]
-    pub fn needs_level_2(&self) -> bool {
-        matches!(self, Self::Erased { .. })
-            || self.content().is_some_and(|content| content.needs_level_2())
-    }
-
     /// Returns whether this is an erased message.
     #[must_use]
     pub fn is_erased(&self) -> bool {
@@ -107,7 +99,6 @@ mod tests {
                 content: Arc::new(content),
             };
             let mut entry = Entry { n: Number(1), at: Timestamp(1_000), what };
-            assert!(entry.what.needs_level_2());
             assert_eq!(entry.ends(), Some(Timestamp(6_000)));
             entry.end_by(Timestamp(5_999));
             assert!(!entry.what.is_erased());

@@ -13,10 +13,6 @@ pub const TITLE_BYTES_MAX: usize = 256;
 /// Maximum length of an icon, and of a status, in bytes.
 pub const TEXT_BYTES_MAX: usize = 1024;
 
-/// First level with the setting `control`, terms of links, entries about both, and the check of
-/// `client.as_admin`.
-pub const CONTROL_LEVEL: u8 = 6;
-
 /// Members who can post in a group. Silent messages, such as reactions, are open to all members.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Posters {
@@ -63,7 +59,7 @@ pub enum Call {
         /// Whether the member becomes an admin.
         admin: bool,
     },
-    /// Change the given fields like `Update`, and the members who can post. Since level 2.
+    /// Change the given fields like `Update`, and the members who can post.
     Configure {
         /// New title.
         title: Option<Box<str>>,
@@ -74,33 +70,33 @@ pub enum Call {
         /// Members who can post.
         posters: Posters,
     },
-    /// Replace the link by which users can join, or end it. Since level 2.
+    /// Replace the link by which users can join, or end it.
     Link(Option<LinkHash>),
-    /// Join by the link. Since level 2.
+    /// Join by the link.
     Join(LinkHash),
     /// Join by an operator's invitation, which the node has checked. The first user creates the
-    /// group. Since level 3.
+    /// group.
     Enter {
         /// Title for a new group.
         title: Box<str>,
         /// Time at which the invitation was created.
         invited_at: Timestamp,
     },
-    /// Add a user who has accepted the caller's invitation. Since level 3.
+    /// Add a user who has accepted the caller's invitation.
     Admit {
         /// The invited user.
         user: UserId,
         /// Time at which the invitation was created.
         invited_at: Timestamp,
     },
-    /// For operators, in the name of a member: make this member an admin. Since level 3.
+    /// For operators, in the name of a member: make this member an admin.
     Appoint,
-    /// For operators, in the name of a member: remove this member. Since level 3.
+    /// For operators, in the name of a member: remove this member.
     Expel,
-    /// For operators, in any name: remove all members, and end the link. Since level 3.
+    /// For operators, in any name: remove all members, and end the link.
     Close,
     /// Change the given fields like `Configure`, and the members who can set timers, pin messages and
-    /// start calls. Since level 6.
+    /// start calls.
     Control {
         /// New title.
         title: Option<Box<str>>,
@@ -113,19 +109,19 @@ pub enum Call {
         /// Members who can set timers, pin messages and start calls.
         control: Posters,
     },
-    /// Replace the link with one that ends, and that can create accounts. Since level 6.
+    /// Replace the link with one that ends, and that can create accounts.
     OpenLink {
         /// Hash of the secret.
         hash: LinkHash,
         /// End of the validity.
         expires_at: Timestamp,
     },
-    /// In the name of an account that does not exist yet: let the link create it. Since level 6.
+    /// In the name of an account that does not exist yet: let the link create it.
     AdmitAccount(LinkHash),
 }
 
 impl Call {
-    /// Returns the command of the lowest level that changes the given fields. `None` without any.
+    /// Returns the simplest command that changes the given fields. `None` without any.
     #[must_use]
     pub fn update(
         [title, icon, status]: [Option<Box<str>>; 3],
@@ -163,24 +159,6 @@ impl Call {
             | Self::Close
             | Self::OpenLink { .. }
             | Self::AdmitAccount(_) => 0,
-        }
-    }
-
-    /// Returns the first level that knows this command.
-    #[must_use]
-    pub const fn level(&self) -> u8 {
-        match self {
-            Self::Control { .. } | Self::OpenLink { .. } | Self::AdmitAccount(_) => CONTROL_LEVEL,
-            Self::Configure { .. } | Self::Link(_) | Self::Join(_) => 2,
-            Self::Enter { .. } | Self::Admit { .. } | Self::Appoint | Self::Expel | Self::Close => {
-                3
-            }
-            Self::Create { .. }
-            | Self::Update { .. }
-            | Self::Add(_)
-            | Self::Remove(_)
-            | Self::Leave
-            | Self::Role { .. } => 1,
         }
     }
 
@@ -229,7 +207,7 @@ pub enum News {
         /// Whether the member is an admin.
         admin: bool,
     },
-    /// The given fields were changed as in `Updated`, and the members who can post. Since level 2.
+    /// The given fields were changed as in `Updated`, and the members who can post.
     Configured {
         /// New title.
         title: Option<Box<str>>,
@@ -240,18 +218,13 @@ pub enum News {
         /// Members who can post.
         posters: Posters,
     },
-    /// These members can set timers, pin messages and start calls. Since level 6.
+    /// These members can set timers, pin messages and start calls.
     Control(Posters),
-    /// The link was turned on or replaced, or was turned off. Since level 6.
+    /// The link was turned on or replaced, or was turned off.
     Link(bool),
 }
 
 impl News {
-    /// Returns whether the change needs [`CONTROL_LEVEL`].
-    pub(crate) const fn is_about_control(&self) -> bool {
-        matches!(self, Self::Control(_) | Self::Link(_))
-    }
-
     /// Returns the approximate size in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {
@@ -314,7 +287,7 @@ pub struct Details {
 }
 
 impl Details {
-    /// Returns the details of a group without the settings of level 6.
+    /// Returns the details of a group without control and without an end of its link.
     #[must_use]
     pub const fn new(id: GroupId, info: Box<Info>, access: Access) -> Self {
         Self { id, info, access, control: Posters::All, link_ends_at: None }
@@ -357,20 +330,13 @@ impl LinkState {
 
 /// Progress of a member, with all that tells which messages the member has got.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Receipts {
     /// Positions of the member.
     pub progress: Progress,
     /// Messages that the member never received, although the positions pass them.
     pub expired: SeqRanges,
-    /// Entry that has added the member. Unknown below level 6.
+    /// Entry that has added the member. Old data can lack it.
     pub since: Option<Seq>,
-}
-
-impl From<(Progress, SeqRanges)> for Receipts {
-    fn from((progress, expired): (Progress, SeqRanges)) -> Self {
-        Self { progress, expired, since: None }
-    }
 }
 
 /// Progress of a member in a group.

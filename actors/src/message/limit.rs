@@ -1,4 +1,4 @@
-//! Limits: the shares of an account that a shard leader can find used up. Since level 3.
+//! Limits: the shares of an account that a shard leader can find used up.
 
 use serde::{Deserialize, Serialize};
 
@@ -50,7 +50,7 @@ pub enum Limit {
     /// Conversations about which browsers get no notifications.
     #[error("you have too many muted and archived conversations; unmute some")]
     Mutes,
-    /// Bots of one owner. Since level 4.
+    /// Bots of one owner.
     #[error("a user can have at most 20 bots; delete one first")]
     Bots,
 }

@@ -89,16 +89,16 @@ pub enum Refusal {
         "a device chain has at most 8 devices, 4 spare keys and 256 entries; remove one, or begin anew"
     )]
     ChainFull,
-    /// A link or a passkey was refused. Since level 3.
+    /// A link or a passkey was refused.
     #[error(transparent)]
     SignIn(#[from] sign_in::Refused),
-    /// A share of the account is used up. Since level 3.
+    /// A share of the account is used up.
     #[error(transparent)]
     Limit(#[from] Limit),
-    /// The user's setting does not let the caller add them to groups. Since level 3.
+    /// The user's setting does not let the caller add them to groups.
     #[error("this user does not let you add them to groups; send them a link to the group")]
     NotAddable,
-    /// A bot that only writes has asked for the messages of a group. Since level 4.
+    /// A bot that only writes has asked for the messages of a group.
     #[error("this bot only writes in groups; its owner can add another bot that reads everything")]
     OnlyWrites,
 }

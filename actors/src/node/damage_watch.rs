@@ -24,7 +24,7 @@ use crate::store::{DamageLog, Database, REPLICAS_TO_SPARE_ONE};
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// Publishes the known damage, and starts the watch. Must precede the links, because peers take a
-/// node without a report for an older release.
+/// node without a report for whole.
 pub(super) fn start(
     router: Router,
     workers: Workers,

@@ -5,12 +5,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, Seq, Timestamp, UserId};
-use crate::message::gaps::{self, SeqRanges};
-use crate::message::group::CONTROL_LEVEL;
-use crate::message::privacy::{self, BlockList};
-use crate::message::{
-    Content, EntryKind, ErasureTarget, REFERENCES_MAX, SILENT_REFERENCES_LEVEL, bots,
-};
+use crate::message::gaps::SeqRanges;
+use crate::message::privacy::BlockList;
+use crate::message::{Content, EntryKind, ErasureTarget, REFERENCES_MAX, bots};
 use crate::mutant::{Mutant, is_planted};
 
 /// Message from one mailbox to another, possibly in a different shard. Envelopes are numbered per
@@ -87,9 +84,9 @@ pub enum EnvelopeKind {
         /// The erased user.
         by: UserId,
     },
-    /// Notice to the author of a message: the message was erased for everyone. Since level 2.
+    /// Notice to the author of a message: the message was erased for everyone.
     Erased(ErasureTarget),
-    /// Notice to the author of a group's next entry: the storage that it takes. Since level 3.
+    /// Notice to the author of a group's next entry: the storage that it takes.
     Charge {
         /// The group.
         group: GroupId,
@@ -98,7 +95,7 @@ pub enum EnvelopeKind {
         /// Whether the author creates or joins the group.
         joins: bool,
     },
-    /// Receipt to a group from a member who has blocked users. Since level 3.
+    /// Receipt to a group from a member who has blocked users.
     RestrictedReceipt {
         /// The member.
         by: UserId,
@@ -109,21 +106,21 @@ pub enum EnvelopeKind {
         /// Users who must not see the receipt.
         blocked: BlockList,
     },
-    /// Notice from a bot to its group, or from an owner to its bot. Since level 4.
+    /// Notice from a bot to its group, or from an owner to its bot.
     Bot {
         /// The sender.
         by: UserId,
         /// The notice.
         notice: bots::Notice,
     },
-    /// Notice to a group, directly before a receipt of the same member. Since level 5.
+    /// Notice to a group, directly before a receipt of the same member.
     ExpiredInGroup {
         /// The member.
         by: UserId,
         /// Messages that the member never received.
         expired: SeqRanges,
     },
-    /// Like `Ticks`, if the receipt passes expired messages. Since level 5.
+    /// Like `Ticks`, if the receipt passes expired messages.
     TicksWithExpired {
         /// The group.
         group: GroupId,
@@ -135,7 +132,7 @@ pub enum EnvelopeKind {
         expired: SeqRanges,
     },
     /// Like `Erased`, for a message that is silent or has disappeared. A device that misses the
-    /// erasure has no gap. Since level 6.
+    /// erasure has no gap.
     ErasedSilent(ErasureTarget),
 }
 
@@ -155,31 +152,6 @@ impl Envelope {
             | EnvelopeKind::Ticks { .. }
             | EnvelopeKind::TicksWithExpired { .. } => true,
             _ => false,
-        }
-    }
-
-    /// Returns the lowest level at which a shard applies the envelope correctly.
-    pub(crate) fn level(&self) -> u8 {
-        match &self.what {
-            EnvelopeKind::Spread { what: EntryKind::ReferredSilent { .. }, .. } => {
-                SILENT_REFERENCES_LEVEL
-            }
-            EnvelopeKind::Spread { what: EntryKind::Group { news, .. }, .. }
-                if news.is_about_control() =>
-            {
-                CONTROL_LEVEL
-            }
-            EnvelopeKind::Spread { what: EntryKind::ErasedSilent { .. }, .. }
-            | EnvelopeKind::ErasedSilent(_) => gaps::CHANGES_LEVEL,
-            EnvelopeKind::ExpiredInGroup { .. } | EnvelopeKind::TicksWithExpired { .. } => {
-                gaps::LEVEL
-            }
-            EnvelopeKind::Bot { .. } => bots::LEVEL,
-            EnvelopeKind::RestrictedReceipt { .. } => privacy::LEVEL,
-            EnvelopeKind::Erased(_) => 2,
-            EnvelopeKind::Sent { content, .. } if content.needs_level_2() => 2,
-            EnvelopeKind::Spread { what, .. } if what.needs_level_2() => 2,
-            _ => 1,
         }
     }
 

@@ -15,9 +15,6 @@ pub struct Presence {
     pub last_seen: Option<Timestamp>,
 }
 
-/// First level that knows attention, confirmed rings and profile tags.
-pub(crate) const ATTENTION_LEVEL: u8 = 5;
-
 /// Report whether a person attends to a client. Its times count from the arrival.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AttentionReport {
@@ -61,14 +58,14 @@ pub enum PresenceRequest {
         /// `true` while the user is typing, `false` when they have stopped.
         on: bool,
     },
-    /// The session's own user is typing in a group, or has stopped. Since level 3.
+    /// The session's own user is typing in a group, or has stopped.
     TypingIn {
         /// The group.
         group: GroupId,
         /// `true` while the user is typing, `false` when they have stopped.
         on: bool,
     },
-    /// Like `Typing`, from the leader of the typing user's shard. Since level 3.
+    /// Like `Typing`, from the leader of the typing user's shard.
     TypingExcept {
         /// The typing user.
         from: UserId,

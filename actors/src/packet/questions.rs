@@ -156,9 +156,6 @@ views! {
     groups::GetGroup { by } => DescribeGroup, |it| (it.id, it.info, it.access), |(id, info, access)| {
         group::Details::new(id, info, access)
     };
-    groups::GetProgress { by } => ListReceipts,
-        |all| all.into_iter().map(|it| (it.progress, it.expired)).collect(),
-        |all| all.into_iter().map(Into::into).collect();
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -235,7 +232,7 @@ pub enum Answer {
         /// Last entry examined. Continue the search from here.
         upto: Number,
     },
-    /// Description of a group and access to it. Shards of level 1 answer with `Group`.
+    /// Description of a group and access to it.
     GroupAccess(GroupId, Box<group::Info>, group::Access),
     /// Users of a shard, in alphabetical order, and whether more follow.
     Users(Vec<UserId>, bool),
@@ -247,73 +244,73 @@ pub enum Answer {
     KeysLeft(Option<usize>),
     /// One key package of each device.
     Keys(keys::Packages),
-    /// Like `KeysLeft`, and whether the device has a long-lived package. Since level 3.
+    /// Like `KeysLeft`, and whether the device has a long-lived package.
     KeysLeftWithLong(Option<usize>, bool),
-    /// Like `Keys`, with the long-lived package of each device that has one. Since level 3.
+    /// Like `Keys`, with the long-lived package of each device that has one.
     KeysWithLong(Vec<(DeviceId, keys::Package, Option<keys::Package>)>),
     /// Reply to a step of a backup.
     Backup(Box<backup::Reply>),
-    /// Accounts of a shard that match a search. Since level 3.
+    /// Accounts of a shard that match a search.
     Matches(Box<directory::Matches>),
-    /// The user's entry in the directory. Since level 3.
+    /// The user's entry in the directory.
     DirectoryEntry(Box<directory::Entry>),
-    /// Credentials of an account. Since level 3.
+    /// Credentials of an account.
     Account(Box<sign_in::Account>),
-    /// Invitations, the oldest first. Since level 3.
+    /// Invitations, the oldest first.
     Invitations(Vec<invitation::Invitation>),
-    /// Files with their uploaders. Since level 3.
+    /// Files with their uploaders.
     Uploaders(Vec<(uploaders::FileKey, uploaders::Uploaders)>),
-    /// Title of a group. Since level 3.
+    /// Title of a group.
     Title(Box<str>),
-    /// Content of a register. Since level 3.
+    /// Content of a register.
     Register(Register),
-    /// Result of a reservation. Since level 3.
+    /// Result of a reservation.
     Reserved(Box<Reserved>),
-    /// Like `Settings`, if the options differ from their defaults. Since level 3.
+    /// Like `Settings`, if the options differ from their defaults.
     Privacy(people::Settings, privacy::Options),
-    /// Reports or a group. Since level 3.
+    /// Reports or a group.
     Moderation(Box<moderation::Reply>),
-    /// Users whose messages are message requests. Since level 3.
+    /// Users whose messages are message requests.
     Strangers(Vec<UserId>),
-    /// Page of contacts, in alphabetical order. Empty after the last one. Since level 3.
+    /// Page of contacts, in alphabetical order. Empty after the last one.
     Contacts(Vec<UserId>),
-    /// Spare keys or backup of a user. Since level 3.
+    /// Spare keys or backup of a user.
     Recovery(Box<recovery::Reply>),
-    /// Like `GroupAccess`, for a group that has had an encrypted message. Since level 4.
+    /// Like `GroupAccess`, for a group that has had an encrypted message.
     EncryptedGroup(GroupId, Box<group::Info>, group::Access),
-    /// Actors of a user or a group. Since level 4.
+    /// Actors of a user or a group.
     Actors(Vec<ActorStatus>),
-    /// Size of the files of an account. Since level 4.
+    /// Size of the files of an account.
     Bytes(u64),
-    /// Standing of an account. Since level 4.
+    /// Standing of an account.
     Standing(Box<standing::Standing>),
-    /// Provisional keys of a user. Since level 4.
+    /// Provisional keys of a user.
     Provisional(Box<(recovery::Present, provisional::Provisional)>),
-    /// Data of a bot, or the list of an owner. Since level 4.
+    /// Data of a bot, or the list of an owner.
     Bots(Box<bots::Account>),
-    /// Formats of a user's key packages. Since level 4.
+    /// Formats of a user's key packages.
     Formats(keys::Formats),
-    /// Like `Progress`, if a member has expired messages. Since level 5.
+    /// Like `Progress`, if a member has expired messages.
     ProgressWithExpired(Vec<(group::Progress, gaps::SeqRanges)>),
-    /// Expired messages of each requested conversation. Since level 5.
+    /// Expired messages of each requested conversation.
     Expired(Vec<gaps::SeqRanges>),
-    /// Conversations with dropped messages or changes. Since level 5.
+    /// Conversations with dropped messages or changes.
     Trimmed(Box<gaps::Trimmed>),
-    /// Present and ended device chains. Since level 5.
+    /// Present and ended device chains.
     Chains(keys::Chains),
-    /// Hashes of a device's key packages. Since level 5.
+    /// Hashes of a device's key packages.
     Digests(Vec<String>),
-    /// Mark of a log entry, if that is in memory. Since level 5.
+    /// Mark of a log entry, if that is in memory.
     Mark(Option<EntryMark>),
-    /// Earlier epochs of a log, each with its newest shared entry. Since level 6.
+    /// Earlier epochs of a log, each with its newest shared entry.
     Forks(Vec<(Epoch, Number)>),
-    /// Group with a setting of level 6, and whether it has had an encrypted message.
+    /// Group with control or with terms of its link, and whether it has had an encrypted message.
     GroupDetails(Box<(group::Details, bool)>),
-    /// Like `ProgressWithExpired`, with the start of each membership. Since level 6.
+    /// Like `ProgressWithExpired`, with the start of each membership.
     Receipts(Vec<group::Receipts>),
-    /// Title and link of a group. Since level 6.
+    /// Title and link of a group.
     GroupLink(Box<(Box<str>, Option<group::LinkState>)>),
-    /// End of each mute, and whether mentions and replies pass it. Since level 6.
+    /// End of each mute, and whether mentions and replies pass it.
     Mutes(Vec<(Conversation, Timestamp, bool)>),
 }
 

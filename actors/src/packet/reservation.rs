@@ -1,5 +1,5 @@
 //! Reservations: requests for a part of an account's storage, made before anything is stored.
-//! `mailbox/shares/mod.rs` describes the whole feature. Since level 3.
+//! `mailbox/shares/mod.rs` describes the whole feature.
 
 use std::time::Duration;
 
@@ -7,8 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::Question;
 use crate::ids::{Conversation, GroupId};
+use crate::level::NEWEST;
 use crate::message::group::{Call, MEMBERS_MAX, TITLE_BYTES_MAX};
-use crate::message::{CidUse, Content, Send, gaps};
+use crate::message::{CidUse, Content, Send};
+use crate::migration;
 
 /// Bytes charged for each copy beside its content: header, index rows, receipts and erasure.
 const COPY_BYTES: u64 = 256;
@@ -37,10 +39,11 @@ impl Cost {
     }
 
     /// Returns the bytes that are charged for a message in one mailbox. An invitation has a second
-    /// copy from level 5 on.
+    /// copy.
     #[must_use]
     pub fn of_content(content: &Content, level: u8) -> u64 {
-        let copies = if level >= gaps::LEVEL && content.is_invitation() { 2 } else { 1 };
+        let copies =
+            if migration::keeps_invitations(level) && content.is_invitation() { 2 } else { 1 };
         copies * Self::of_copy(content.weight())
     }
 
@@ -48,7 +51,7 @@ impl Cost {
     #[must_use]
     pub fn of_message(send: &Send) -> Self {
         let copy = Self::of_copy(send.content.weight());
-        let stored = Self::of_content(&send.content, gaps::LEVEL);
+        let stored = Self::of_content(&send.content, NEWEST);
         match send.to {
             Conversation::User(_) => Self { stored: 2 * stored, transit: copy },
             Conversation::Group(_) => {

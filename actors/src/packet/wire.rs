@@ -1,20 +1,19 @@
 //! Wire form of typed requests: conversions between them and `Question`, and their replies and `Answer`.
 
-use super::{Answer, Cost, Question, Reserved, Verdict};
+use super::{Answer, Question, Reserved};
 use crate::features::keys::TakenPackages;
 use crate::features::request::Request;
 use crate::ids::{Timestamp, UserId};
-use crate::message::gaps::SeqRanges;
 use crate::message::history::{ConversationPage, HistoryPage};
 use crate::message::invitation::Invitation;
 use crate::message::people::Settings;
 use crate::message::privacy::Options;
-use crate::message::{Refusal, group, keys, moderation, recovery};
+use crate::message::{Refusal, group, moderation, recovery};
 
 /// Request with a row in the table of questions.
 pub trait Wire: Request + Into<Question> {
-    /// Encodes a reply for a shard of this level.
-    fn answer(reply: Self::Reply, level: u8) -> Answer;
+    /// Encodes a reply.
+    fn answer(reply: Self::Reply) -> Answer;
 
     /// Decodes a reply. Returns an answer of another type as the error.
     fn reply(answer: Answer) -> Result<Self::Reply, Answer>;
@@ -38,7 +37,7 @@ pub(crate) trait Handler<R> {
 
 /// Reply whose encoding is not simply one variant of `Answer`.
 pub(super) trait Reply: Sized {
-    fn encode(self, level: u8) -> Answer;
+    fn encode(self) -> Answer;
     fn decode(answer: Answer) -> Result<Self, Answer>;
 }
 
@@ -57,9 +56,11 @@ macro_rules! questions {
         )*}
 
         impl Question {
-            /// Returns the level that the leader's program must know.
-            pub(crate) fn level(&self) -> u8 {
-                match self {$($(Self::$name $form => $request::level_of($($field),*),)+)*}
+            /// Returns the level that the shard must have.
+            #[must_use]
+            #[allow(unused_variables, reason = "the patterns name the fields")]
+            pub fn level(&self) -> u8 {
+                match self {$($(Self::$name $form => <$request as $crate::packet::Request>::LEVEL,)+)*}
             }
 
             /// Passes the typed request to its handler.
@@ -83,8 +84,8 @@ macro_rules! questions {
         )+)*
     };
     (@reply) => {
-        fn answer(reply: Self::Reply, level: u8) -> Answer {
-            reply.encode(level)
+        fn answer(reply: Self::Reply) -> Answer {
+            reply.encode()
         }
 
         fn reply(answer: Answer) -> Result<Self::Reply, Answer> {
@@ -92,7 +93,7 @@ macro_rules! questions {
         }
     };
     (@reply $answer:ident) => {
-        fn answer(reply: Self::Reply, _: u8) -> Answer {
+        fn answer(reply: Self::Reply) -> Answer {
             Answer::$answer(reply)
         }
 
@@ -119,8 +120,8 @@ macro_rules! views {
         }
 
         impl Wire for $request {
-            fn answer($part: Self::Reply, level: u8) -> Answer {
-                $whole::answer($widen, level)
+            fn answer($part: Self::Reply) -> Answer {
+                $whole::answer($widen)
             }
 
             fn reply(answer: Answer) -> Result<Self::Reply, Answer> {
@@ -144,7 +145,7 @@ macro_rules! replies {
     ($($type:ty { $($reply:tt <=> $answer:tt),+ })*) => {$(
         #[allow(unused_parens, reason = "each form is a pattern and an expression")]
         impl Reply for $type {
-            fn encode(self, _: u8) -> Answer {
+            fn encode(self) -> Answer {
                 match self {$($reply => $answer,)+}
             }
 
@@ -159,7 +160,7 @@ macro_rules! replies {
     ($variant:ident: $($type:ty { $reply:tt <=> $inner:tt })*) => {$(
         #[allow(unused_parens, reason = "each form is a pattern and an expression")]
         impl Reply for $type {
-            fn encode(self, _: u8) -> Answer {
+            fn encode(self) -> Answer {
                 let $reply = self;
                 Answer::$variant(Box::new($inner))
             }
@@ -176,10 +177,9 @@ replies! {
     () { () <=> (Answer::Done) }
     (Vec<UserId>, bool) { (users, more) <=> (Answer::Users(users, more)) }
     (Vec<bool>, Option<Vec<u32>>) { (taken, all) <=> (Answer::Cids { taken, all }) }
-    (Option<usize>, Option<bool>) {
-        (left, None) <=> (Answer::KeysLeft(left)),
-        (left, Some(has_long)) <=> (Answer::KeysLeftWithLong(left, has_long))
-    }
+    (Option<usize>, bool) { (left, has_long) <=> (Answer::KeysLeftWithLong(left, has_long)) }
+    TakenPackages { all <=> (Answer::KeysWithLong(all)) }
+    Vec<group::Receipts> { all <=> (Answer::Receipts(all)) }
     ConversationPage {
         (Self { conversations, epoch, head, more })
             <=> (Answer::Conversations { conversations, epoch, head, more })
@@ -203,7 +203,7 @@ replies! { Recovery:
 }
 
 impl Reply for HistoryPage {
-    fn encode(self, _: u8) -> Answer {
+    fn encode(self) -> Answer {
         let Self { entries, head, more, searched } = self;
         match searched {
             Some(upto) => Answer::Searched { entries, head, upto },
@@ -224,34 +224,8 @@ impl Reply for HistoryPage {
     }
 }
 
-impl Reply for Vec<group::Receipts> {
-    fn encode(self, level: u8) -> Answer {
-        if level >= group::CONTROL_LEVEL {
-            Answer::Receipts(self)
-        } else if self.iter().any(|member| !member.expired.is_empty()) {
-            Answer::ProgressWithExpired(
-                self.into_iter().map(|it| (it.progress, it.expired)).collect(),
-            )
-        } else {
-            Answer::Progress(self.into_iter().map(|member| member.progress).collect())
-        }
-    }
-
-    fn decode(answer: Answer) -> Result<Self, Answer> {
-        match answer {
-            Answer::Progress(all) => Ok(all
-                .into_iter()
-                .map(|progress| (progress, SeqRanges::default()).into())
-                .collect()),
-            Answer::ProgressWithExpired(all) => Ok(all.into_iter().map(Into::into).collect()),
-            Answer::Receipts(all) => Ok(all),
-            other => Err(other),
-        }
-    }
-}
-
 impl Reply for (Settings, Options) {
-    fn encode(self, _: u8) -> Answer {
+    fn encode(self) -> Answer {
         match self {
             (settings, options) if options == Options::default() => Answer::Settings(settings),
             (settings, options) => Answer::Privacy(settings, options),
@@ -268,10 +242,9 @@ impl Reply for (Settings, Options) {
 }
 
 impl Reply for group::Details {
-    fn encode(self, level: u8) -> Answer {
+    fn encode(self) -> Answer {
         let is_encrypted = self.access.is_encrypted;
         match self {
-            Self { id, info, .. } if level < 2 => Answer::Group(id, info),
             Self { id, info, access, control: group::Posters::All, link_ends_at: None } => {
                 let answer =
                     if is_encrypted { Answer::EncryptedGroup } else { Answer::GroupAccess };
@@ -283,7 +256,6 @@ impl Reply for group::Details {
 
     fn decode(answer: Answer) -> Result<Self, Answer> {
         let (mut details, is_encrypted) = match answer {
-            Answer::Group(id, info) => (Self::new(id, info, group::Access::default()), false),
             Answer::GroupAccess(id, info, access) => (Self::new(id, info, access), false),
             Answer::EncryptedGroup(id, info, access) => (Self::new(id, info, access), true),
             Answer::GroupDetails(both) => *both,
@@ -294,29 +266,8 @@ impl Reply for group::Details {
     }
 }
 
-impl Reply for TakenPackages {
-    fn encode(self, level: u8) -> Answer {
-        match level {
-            ..keys::LONG_LEVEL => {
-                Answer::Keys(self.into_iter().map(|(device, key, _)| (device, key)).collect())
-            }
-            _ => Answer::KeysWithLong(self),
-        }
-    }
-
-    fn decode(answer: Answer) -> Result<Self, Answer> {
-        match answer {
-            Answer::Keys(all) => {
-                Ok(all.into_iter().map(|(device, key)| (device, key, None)).collect())
-            }
-            Answer::KeysWithLong(all) => Ok(all),
-            other => Err(other),
-        }
-    }
-}
-
 impl Reply for Invitation {
-    fn encode(self, _: u8) -> Answer {
+    fn encode(self) -> Answer {
         Answer::Invitations(vec![self])
     }
 
@@ -329,20 +280,11 @@ impl Reply for Invitation {
 }
 
 impl Reply for Reserved {
-    fn encode(self, _: u8) -> Answer {
+    fn encode(self) -> Answer {
         Answer::Reserved(Box::new(self))
     }
 
-    /// An older leader has checked only the `cid`s.
     fn decode(answer: Answer) -> Result<Self, Answer> {
-        let verdict = |is_taken| if is_taken { Verdict::CidTaken } else { Verdict::Granted };
-        match answer {
-            Answer::Reserved(reserved) => Ok(*reserved),
-            Answer::Cids { taken, all } => {
-                let verdicts = taken.into_iter().map(verdict).collect();
-                Ok(Self { verdicts, all, credit: Cost::CREDIT_MAX })
-            }
-            other => Err(other),
-        }
+        if let Answer::Reserved(reserved) = answer { Ok(*reserved) } else { Err(answer) }
     }
 }

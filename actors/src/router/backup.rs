@@ -9,7 +9,7 @@ use crate::facts::{self, Facts};
 use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::map::remote_lookup::{self, Origin};
 use crate::message::Refusal;
-use crate::packet::backup::{Reply, Request, Step};
+use crate::packet::backup::{Reply, Request};
 use crate::packet::{BackUp, LeaderRequest, Question, ShardRequest};
 
 impl Router {
@@ -20,10 +20,6 @@ impl Router {
         request: Request,
         within: Duration,
     ) -> Result<Reply, Refusal> {
-        // An older program would close the link.
-        if self.map().nodes.keys().any(|node| self.lacks_step(*node, &request.step)) {
-            return Err(Refusal::Upgrading);
-        }
         Ok(*self.request_shard(shard, BackUp { step: Box::new(request) }, within).await?)
     }
 
@@ -35,15 +31,6 @@ impl Router {
             }
             _ => None,
         }
-    }
-
-    /// Returns whether the program of a linked node does not know a step.
-    fn lacks_step(&self, node: NodeId, step: &Step) -> bool {
-        let lacks = |facts: &Facts| match step {
-            Step::Salvage { .. } => !facts.has(facts::DAMAGE),
-            _ => !facts.has(facts::LAST_BACKUP),
-        };
-        self.read_facts(node, lacks).unwrap_or(false)
     }
 
     /// Returns the time of the last complete backup that each linked node reports.

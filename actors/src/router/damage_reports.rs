@@ -15,7 +15,7 @@ impl Router {
         }
     }
 
-    /// Returns the reports of all reachable nodes. Releases before 0.6.0 send none.
+    /// Returns the reports of all reachable nodes.
     #[must_use]
     pub fn damage(&self) -> BTreeMap<NodeId, Report> {
         let map = self.map();

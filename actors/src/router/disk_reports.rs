@@ -85,17 +85,6 @@ impl Router {
         (!nodes.is_empty()).then_some(ShortDisks { nodes, map, alert_sender })
     }
 
-    /// Returns whether a linked node runs a program that does not know paused replicas.
-    pub(crate) fn has_peer_without_pauses(&self) -> bool {
-        let peers: Vec<NodeId> = read(&self.0.peers).keys().copied().collect();
-        peers.into_iter().any(|node| self.is_up(node) && !self.knows_pauses(node))
-    }
-
-    /// Returns whether a linked node runs version 0.7.0 or a later one.
-    pub(crate) fn knows_pauses(&self, node: NodeId) -> bool {
-        self.read_facts(node, |facts| facts.has(facts::ON_RESERVE)) == Some(true)
-    }
-
     /// Changes the set of this node's replicas that write to the reserve.
     pub(crate) fn update_on_reserve(&self, change: impl FnOnce(&mut BTreeSet<ShardId>)) {
         self.update_fact(facts::ON_RESERVE, change);

@@ -88,16 +88,6 @@ impl Router {
         }
     }
 
-    /// Returns whether this node gives up its shards while a linked node knows no reports. Such a
-    /// node runs an earlier release, and keeps leaderships only from a draining node.
-    pub(super) fn must_seem_draining(&self) -> bool {
-        let reports = self.fitness();
-        reports.get(&self.me()).is_some_and(|own| {
-            own.unfit.is_some_and(|unfit| unfit.yields_shards)
-                && own.links.keys().any(|peer| !reports.contains_key(peer))
-        })
-    }
-
     fn observe(&self, disk: DiskWaits) -> Observation {
         let mut pending = lock(&self.0.fitness.pending);
         let (tick, is_ready) = (pending.tick.take(), pending.is_ready && !self.is_draining());

@@ -190,7 +190,7 @@ impl Router {
             leads,
             sessions: self.0.connected.load(Ordering::Relaxed),
             version: env!("CARGO_PKG_VERSION").into(),
-            draining: self.is_draining() || self.must_seem_draining(),
+            draining: self.is_draining(),
             pid: std::process::id(),
             health: read(&self.0.health).clone(),
         }

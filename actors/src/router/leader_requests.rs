@@ -8,15 +8,13 @@ use tokio::time::{sleep, timeout_at};
 use super::{Inbound, Router};
 use crate::clock;
 use crate::features::request::to;
-use crate::features::rollback;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
 use crate::level;
-use crate::message::{Accepted, CidUse, Limit, Refusal, Send, privacy};
+use crate::message::{Accepted, CidUse, Limit, Refusal, Send};
 use crate::packet::{
-    Address, Answer, FindCopy, LeaderRequest, ListDevices, MessageClaim, PresenceRequest, Question,
-    Reserve, SessionPacket, ShardEvent, ShardRequest, Start, StreamPosition, Subject, Verdict,
-    Wire,
+    Address, Answer, FindCopy, LeaderRequest, ListDevices, MessageClaim, Question, Reserve,
+    SessionPacket, ShardEvent, ShardRequest, StreamPosition, Subject, Verdict, Wire,
 };
 
 /// Time before an unanswered request is repeated, if it [`is_repeatable`]. For a message, which
@@ -174,85 +172,13 @@ impl Router {
         Ok(None)
     }
 
-    /// Converts a reservation for a leader that knows none. Returns `None` if nothing is left to
-    /// ask: the session then has its answer.
-    pub(super) fn without_reservation(
-        &self,
-        leader: NodeId,
-        mut asked: LeaderRequest,
-    ) -> Option<LeaderRequest> {
-        let is_older = || !self.levels().may_know(leader, 3);
-        let ShardRequest::Question { request, question } = &mut asked.ask else {
-            return Some(asked);
-        };
-        match question {
-            Question::Reserve { claims, all } if is_older() => {
-                let uses = claims.iter().map(|claim| claim.cid).collect();
-                *question = Question::Cids { uses, all: *all };
-            }
-            Question::ReserveForGroup(_) if is_older() => {
-                let answer = Ok(Answer::Reserved(Box::default()));
-                let tell = ShardEvent::Answer { request: *request, answer };
-                self.tell(self.me(), SessionPacket { session: asked.session, tell });
-                return None;
-            }
-            _ => {}
-        }
-        Some(asked)
-    }
-
-    /// Returns a replacement for a request that the leader's program does not know.
-    pub(super) fn older_form(
-        &self,
-        leader: NodeId,
-        asked: &LeaderRequest,
-    ) -> Option<LeaderRequest> {
-        let lacks = |level| !self.levels().may_know(leader, level);
-        let mut older;
-        match &asked.ask {
-            ShardRequest::PresenceRequest(PresenceRequest::TypingIn { group, on })
-                if lacks(privacy::LEVEL) =>
-            {
-                let typing = PresenceRequest::Typing { from: asked.user.clone(), on: *on };
-                let (user, ask) = (UserId::of_group(group), ShardRequest::PresenceRequest(typing));
-                let (shard, session) = (self.shard_of(&user), asked.session);
-                older = LeaderRequest { shard, user, session, ask };
-            }
-            ShardRequest::Attach { start: Start::Marked(resume, _), .. }
-                if lacks(rollback::LEVEL) =>
-            {
-                older = asked.clone();
-                if let ShardRequest::Attach { start, .. } = &mut older.ask {
-                    *start = Start::Resume(*resume);
-                }
-            }
-            _ => return None,
-        }
-        Some(older)
-    }
-
     /// Refuses a request that the leader's program does not know. Returns whether it did.
     pub(super) fn refuse_too_new(&self, leader: NodeId, asked: &LeaderRequest) -> bool {
-        let (level, tell) = match &asked.ask {
-            ShardRequest::Send { position, send } if send.content.needs_level_2() => {
-                let (to, position) = (asked.user.clone(), *position);
-                (2, ShardEvent::Sent { to, position, result: Err(Refusal::Upgrading) })
-            }
-            ShardRequest::Question { request, question } => {
-                let level = match question {
-                    Question::Register(_) if asked.user.is_name_record() => 3,
-                    question => question.level(),
-                };
-                (level, ShardEvent::Answer { request: *request, answer: Err(Refusal::Upgrading) })
-            }
-            // These have no answer. The older leader counts each connection as attended.
-            ShardRequest::Attention(_) | ShardRequest::ConfirmRing { .. } => {
-                return !self.levels().may_know(leader, crate::packet::ATTENTION_LEVEL);
-            }
-            _ => return false,
-        };
-        let is_too_new = level > level::OLDEST && !self.levels().may_know(leader, level);
+        let ShardRequest::Question { request, question } = &asked.ask else { return false };
+        let level = question.level();
+        let is_too_new = level > level::FLOOR && !self.levels().may_know(leader, level);
         if is_too_new {
+            let tell = ShardEvent::Answer { request: *request, answer: Err(Refusal::Upgrading) };
             self.tell(self.me(), SessionPacket { session: asked.session, tell });
         }
         is_too_new

@@ -275,10 +275,6 @@ impl Router {
             self.worker(ask.shard).ok_or(NoLeader)?.ask(ask);
             return Ok(());
         }
-        let Some(ask) = self.without_reservation(leader, ask) else { return Ok(()) };
-        if let Some(older) = self.older_form(leader, &ask) {
-            return self.ask_leader(older);
-        }
         if self.refuse_too_new(leader, &ask) {
             return Ok(());
         }

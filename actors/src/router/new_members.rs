@@ -12,7 +12,7 @@ use super::{Inbound, Router};
 use crate::ids::{GroupId, SessionId, UserId};
 use crate::message::Refusal;
 use crate::message::group::Call;
-use crate::packet::{GetGroup, ListBlocked, MayAdd};
+use crate::packet::{GetGroup, MayAdd};
 
 /// Maximum number of users that are asked at the same time for one command.
 const AT_ONCE: usize = 64;
@@ -113,7 +113,9 @@ impl Router {
                 && let Some(user) = waiting.pop()
             {
                 let (router, by) = (self.clone(), addition.by.clone());
-                asked.spawn(async move { (router.may_add(&user, &by, within).await, user) });
+                asked.spawn(
+                    async move { (router.request(&user, MayAdd { by }, within).await, user) },
+                );
             }
             let Some(answer) = asked.join_next().await else { return Ok(refusals) };
             match answer.map_err(|_| Refusal::Unavailable)? {
@@ -126,17 +128,6 @@ impl Router {
                 }
                 (Err(refusal), user) => refusals.extend([(user, refusal)]),
             }
-        }
-    }
-
-    async fn may_add(&self, user: &UserId, by: &UserId, within: Duration) -> Result<(), Refusal> {
-        match self.request(user, MayAdd { by: by.clone() }, within).await {
-            // A leader with an older program has no such setting, but a block list.
-            Err(Refusal::Upgrading) => match self.request(user, ListBlocked, within).await? {
-                blocked if blocked.contains(by) => Err(Refusal::Blocked),
-                _ => Ok(()),
-            },
-            answer => answer,
         }
     }
 }

@@ -144,7 +144,7 @@ impl Router {
         let newest = own.levels.newest();
         own.settings = own
             .settings
-            .with(facts::OLDEST_LEVEL, &level::OLDEST)
+            .with(facts::OLDEST_LEVEL, &level::FLOOR)
             .with(facts::NEWEST_LEVEL, &newest)
             .with(facts::ON_RESERVE, &BTreeSet::new());
         self.admission().own = own;
@@ -260,7 +260,7 @@ impl Router {
         // A node with a map has its number from the cluster. Its name may have changed.
         let is_expected =
             facts.has(facts::MAP) || names.is_none_or(|(name, expected)| name == expected);
-        let newest_level = facts.get(facts::NEWEST_LEVEL).unwrap_or(level::OLDEST);
+        let newest_level = facts.get(facts::NEWEST_LEVEL).unwrap_or(level::READABLE);
         let separated = lacks.is_some() || problems.iter().any(|problem| problem.separates);
         if let Some(peer) = admission.peers.get_mut(&node) {
             peer.problems = problems;

@@ -18,7 +18,8 @@ use crate::message::{
     Accepted, CidUse, Content, Entry, EntryKind, Extra, Position, Refusal, Resume, Resumed, Send,
 };
 use crate::packet::{
-    Answer, DetachReason, LeaderRequest, Question, ShardEvent, ShardRequest, Start, StreamPosition,
+    Answer, Cost, DetachReason, LeaderRequest, Question, Reserved, ShardEvent, ShardRequest, Start,
+    StreamPosition, Verdict,
 };
 
 const SHARDS: u16 = 4;
@@ -126,7 +127,9 @@ fn asked(out: &[Output]) -> Vec<(u32, Vec<CidUse>, bool)> {
 }
 
 fn cids_answered(request: u32, taken: &[bool], all: Option<&[u32]>) -> ShardEvent {
-    let answer = Answer::Cids { taken: taken.to_vec(), all: all.map(<[u32]>::to_vec) };
+    let verdict = |is_taken: &bool| if *is_taken { Verdict::CidTaken } else { Verdict::Granted };
+    let (verdicts, all) = (taken.iter().map(verdict).collect(), all.map(<[u32]>::to_vec));
+    let answer = Answer::Reserved(Box::new(Reserved { verdicts, all, credit: Cost::CREDIT_MAX }));
     ShardEvent::Answer { request, answer: Ok(answer) }
 }
 

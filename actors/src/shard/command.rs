@@ -1,18 +1,18 @@
 //! Commands: entries of a shard's Raft log, and the results of applying them.
 //!
 //! ```text
-//! level 1:   wall time | commands
-//! level 2:   header (see `level`) | wall time | elapsed time in ms, u64 | commands
+//! header (see `level`) | wall time | elapsed time in ms, u64 | commands
 //! ```
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::migration;
 use crate::codec::{self, BadBytes};
 use crate::features::groups::Roster;
 use crate::ids::{ShardId, Timestamp, UserId, millis};
-use crate::level::{self, Payload, Version};
+use crate::level::{self, FLOOR, Version};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::{Effect, Policy};
 use crate::map::ClusterMap;
@@ -25,7 +25,7 @@ use crate::register;
 pub struct Batch {
     /// The leader's wall clock.
     pub wall: Timestamp,
-    /// The leader's monotonic time since the previous batch, or less. Zero in batches of level 1.
+    /// The leader's monotonic time since the previous batch, or less.
     pub elapsed: Duration,
     /// Commands, applied in this order.
     pub commands: Vec<Command>,
@@ -58,28 +58,21 @@ impl Batch {
         }
     }
 
-    /// Encodes the batch in the format of a level.
+    /// Encodes the batch in the format of a level, or of the floor if that is higher.
     #[must_use]
     pub fn encode(&self, level: u8) -> Vec<u8> {
         let Self { wall, elapsed, commands } = self;
-        if level < 2 {
-            return level::encode(level, &(wall, commands));
-        }
-        let elapsed = millis(*elapsed);
-        level::encode(level, &(wall, elapsed, commands))
+        level::encode(level.max(FLOOR), &(wall, millis(*elapsed), commands))
     }
 
     /// Decodes a batch. Refuses it if it needs a level that this program does not know. The size
     /// limit is higher than that of a packet, because log entries must always stay readable.
     pub fn decode(bytes: &[u8]) -> Result<Self, BadBytes> {
-        let Payload { level, bytes } = level::read(bytes)?;
-        let batch = if level < 2 {
-            let (wall, commands) = codec::decode_whole(bytes)?;
-            Self { wall, elapsed: Duration::ZERO, commands }
-        } else {
-            let (wall, elapsed, commands) = codec::decode_whole(bytes)?;
-            Self { wall, elapsed: Duration::from_millis(elapsed), commands }
-        };
+        let payload = level::read(bytes)?;
+        let batch = migration::read_batch(payload).unwrap_or_else(|| {
+            let (wall, elapsed, commands) = codec::decode_whole(payload.bytes)?;
+            Ok(Self { wall, elapsed: Duration::from_millis(elapsed), commands })
+        })?;
         for command in &batch.commands {
             if let Command::Level { level, version } = command {
                 level::known(*level, *version)?;
@@ -119,9 +112,9 @@ pub enum Command {
         /// Version of the leader's program, for programs that do not know the level.
         version: Version,
     },
-    /// Replaces the cluster map, unless the shard has the same or a higher version. Since level 2.
+    /// Replaces the cluster map, unless the shard has the same or a higher version.
     Map(Box<ClusterMap>),
-    /// Writes a register, if it has the expected version. Since level 3.
+    /// Writes a register, if it has the expected version.
     SetRegister(Box<register::Write>),
 }
 

@@ -7,9 +7,9 @@ use super::state::State;
 use crate::features::groups::Roster;
 use crate::ids::{Epoch, Number, ShardId, UserId, shard_of};
 use crate::mailbox::rules::{Effect, Fanout};
-use crate::mailbox::shares;
 use crate::message::group::News;
-use crate::message::{Entry, EntryKind, SILENT_REFERENCES_LEVEL};
+use crate::message::{Entry, EntryKind};
+use crate::migration;
 use crate::packet::backup::Mark;
 use crate::packet::{Cost, Envelope, EnvelopeKind};
 
@@ -71,13 +71,14 @@ impl State {
     ) {
         let place = match what {
             EntryKind::GroupMessage { group, seq, from, .. } if *refers => {
-                let is_silent = what.is_silent() && self.now().level >= SILENT_REFERENCES_LEVEL;
+                let is_silent =
+                    what.is_silent() && migration::refers_to_silent_messages(self.now().level);
                 let referred = EntryKind::referring(group.clone(), *seq, 1, is_silent);
                 Some((referred, shard_of(from, self.shards)))
             }
             _ => None,
         };
-        if self.now().level >= shares::LEVEL {
+        if migration::counts_shares(self.now().level) {
             let copies_at = place.as_ref().map(|(_, senders)| *senders);
             // The charge precedes the author's own copy, which ends the reservation.
             let charge = charge(what, roster, copies_at, self.now().level).map(Effect::Enclose);

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{Timestamp, millis};
 use crate::mutant::{Mutant, is_planted};
 
-/// Level 1: maximum step of the expiry clock per batch of commands.
+/// Maximum step of the expiry clock per batch of commands, before it counts elapsed time.
 const STEP_MAX: Duration = Duration::from_secs(3600);
 
 /// Maximum step back of the wall clock that is ignored. The clocks of two leaders may differ by
@@ -40,7 +40,7 @@ pub struct ExpiryClock {
 }
 
 impl ExpiryClock {
-    /// Creates the clocks of a shard with level 1.
+    /// Creates the clocks of a shard that does not count elapsed time yet.
     pub(super) fn first(wall: Timestamp, cautious: Timestamp) -> Self {
         Self { wall, age: cautious, ..Self::default() }
     }
@@ -53,21 +53,21 @@ impl ExpiryClock {
         Timestamp(self.age.0.saturating_sub(behind))
     }
 
-    /// Advances the clocks by the rules of level 1. The expiry clock follows the wall clock in
-    /// steps of up to an hour.
+    /// Advances the clocks before `begin_counting`. The expiry clock follows the wall clock in steps
+    /// of up to an hour.
     pub(super) fn advance_by_steps(&mut self, wall: Timestamp) {
         self.wall = self.wall.max(wall);
         let believed = self.age == Timestamp(0) || is_planted(Mutant::ExpiresByLocalClock);
         self.age = if believed { wall } else { self.age.max(wall.min(self.age.after(STEP_MAX))) };
     }
 
-    /// Begins to follow the rules of level 2.
+    /// Begins to count elapsed time.
     pub(super) fn begin_counting(&mut self) {
         self.turned = self.age;
     }
 
-    /// Advances the clocks by the rules of level 2. `elapsed` is the leader's monotonic time since
-    /// the previous batch. `longest` is the longest retention time.
+    /// Advances the clocks. `elapsed` is the leader's monotonic time since the previous batch.
+    /// `longest` is the longest retention time.
     pub fn advance(&mut self, wall: Timestamp, elapsed: Duration, longest: Duration) {
         let step_back = self.wall.since(wall);
         self.wall = if step_back > STEP_BACK_IGNORED { wall } else { self.wall.max(wall) };

@@ -1,21 +1,21 @@
 //! Shard head: the part of a shard's state that belongs to no single mailbox, and its stored format.
 //!
 //! ```text
-//! level 1:   wall time | expiry clock | policy | outbox | applied envelopes
-//! level 2:   header (see `level`) | `ExpiryClock` | policy | outbox | applied envelopes | map, if any
-//! level 3:   as level 2 up to the applied envelopes | `Option` of the map | registers | terms
+//! header (see `level`) | `ExpiryClock` | policy | outbox | applied envelopes | map | registers | terms
 //! ```
 
 use std::sync::Arc;
 
 use super::expiry_clock::ExpiryClock;
+use super::migration::{read_head, write_head};
 use super::outbox::{AppliedEnvelopes, Outbox};
 use crate::codec::{self, BadBytes};
 use crate::level::{self, Payload};
 use crate::mailbox::devices::last_seen::Terms;
 use crate::mailbox::rules::Policy;
 use crate::map::ClusterMap;
-use crate::register::{self, Registers};
+use crate::migration;
+use crate::register::Registers;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Head {
@@ -36,7 +36,7 @@ pub(super) struct Head {
 impl Default for Head {
     fn default() -> Self {
         Self {
-            level: level::OLDEST,
+            level: level::READABLE,
             clock: ExpiryClock::default(),
             policy: Policy::default(),
             outbox: Outbox::default(),
@@ -52,36 +52,18 @@ impl Head {
     /// Encodes the head in the format of its level.
     pub(super) fn encode(&self) -> Vec<u8> {
         let Self { level, clock, policy, outbox, applied, map, registers, terms } = self;
-        if *level < 2 {
-            return level::encode(*level, &(clock.wall, clock.age, policy, outbox, applied));
-        }
-        let mut bytes = level::encode(*level, &(clock, policy, outbox, applied));
-        if *level >= register::LEVEL {
-            codec::append(&mut bytes, &(map, registers, terms));
-        } else if let Some(map) = map {
-            codec::append(&mut bytes, map);
-        }
-        bytes
+        let parts = (clock, policy, outbox, applied, map, registers, terms);
+        write_head(self).unwrap_or_else(|| level::encode(*level, &parts))
     }
 
     /// Decodes a head of any known level.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, BadBytes> {
-        let Payload { level, bytes } = level::read(bytes)?;
-        if level < 2 {
-            let (wall, cautious, policy, outbox, applied) = codec::decode_whole(bytes)?;
-            let clock = ExpiryClock::first(wall, cautious);
-            return Ok(Self { level, clock, policy, outbox, applied, ..Self::default() });
-        }
-        if level >= register::LEVEL {
+        let payload @ Payload { level, bytes } = level::read(bytes)?;
+        read_head(payload).unwrap_or_else(|| {
             let (clock, policy, outbox, applied, map, registers, terms) =
                 codec::decode_whole(bytes)?;
-            return Ok(Self { level, clock, policy, outbox, applied, map, registers, terms });
-        }
-        let ((clock, policy, outbox, applied), map) = match codec::decode_whole(bytes) {
-            Ok(head) => (head, None),
-            Err(_) => codec::decode_whole(bytes).map(|(head, map)| (head, Some(map)))?,
-        };
-        Ok(Self { level, clock, policy, outbox, applied, map, ..Self::default() })
+            Ok(Self { level, clock, policy, outbox, applied, map, registers, terms })
+        })
     }
 
     /// Takes a map with a higher version. Returns whether the head has this map.
@@ -95,13 +77,11 @@ impl Head {
         }
     }
 
-    /// Raises the level, one after the other.
+    /// Raises the level, unless it is as high already.
     pub(super) fn rise(&mut self, to: u8) {
-        while self.level < to {
-            self.level += 1;
-            if self.level == 2 {
-                self.clock.begin_counting();
-            }
+        if !migration::counts_elapsed_time(self.level) && migration::counts_elapsed_time(to) {
+            self.clock.begin_counting();
         }
+        self.level = self.level.max(to);
     }
 }

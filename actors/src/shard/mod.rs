@@ -14,6 +14,7 @@ mod envelopes;
 pub mod expiry_clock;
 mod head;
 pub mod leader;
+mod migration;
 pub mod outbox;
 pub mod outbox_sender;
 pub mod raft_log;

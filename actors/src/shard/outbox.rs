@@ -322,8 +322,8 @@ mod tests {
             Envelope { to: UserId::parse("bob").unwrap(), what }
         };
         let all = (1..).zip([false, true, true, false]).map(reference).collect();
-        let joined = Envelope::joined(all).into_iter().map(|it| (it.count(), it.level()));
-        assert_eq!(joined.collect::<Vec<_>>(), [(1, 1), (2, 6), (1, 1)]);
+        let joined = Envelope::joined(all).into_iter().map(|it| it.count());
+        assert_eq!(joined.collect::<Vec<_>>(), [1, 2, 1]);
     }
 
     proptest! {

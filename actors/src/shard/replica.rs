@@ -67,9 +67,10 @@ const BACKUP_TAIL_BYTES: usize = 16 * 1024 * 1024;
 pub struct Role {
     /// The current term.
     pub term: u64,
-    /// Whether this replica leads and has applied all entries of earlier terms. Only then does it
-    /// answer requests.
+    /// Whether this replica answers requests: it has taken over, and the shard is not below the floor.
     pub serves: bool,
+    /// Whether this replica leads and has applied all entries of earlier terms.
+    pub has_taken_over: bool,
     /// Whether this replica leads.
     pub leads: bool,
     /// The node of the current leader, if known.
@@ -153,7 +154,13 @@ impl Replica {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let raft = RawNode::new(&config, log, &logger).expect("the Raft configuration is valid");
         let kept = raft.raft.hard_state();
-        let role = Role { term: kept.term, serves: false, leads: false, leader: None };
+        let role = Role {
+            term: kept.term,
+            serves: false,
+            has_taken_over: false,
+            leads: false,
+            leader: None,
+        };
         Self {
             raft,
             pace,
@@ -391,12 +398,15 @@ impl Replica {
         let raft = &self.raft.raft;
         let leads = raft.state == StateRole::Leader;
         let leader = (raft.leader_id != 0).then(|| ReplicaId(raft.leader_id).node());
-        let serves = leads
+        let had_taken_over = self.role.has_taken_over && self.role.term == raft.term;
+        let has_taken_over = leads
             && !self.installing
             && !self.lacks_state
-            && (self.role.serves && self.role.term == raft.term || raft.apply_to_current_term());
+            && (had_taken_over || raft.apply_to_current_term());
+        let serves = has_taken_over
+            && (!self.state.is_below_floor() || mutant::is_planted(Mutant::ServesBelowFloor));
         let stale = mutant::is_planted(Mutant::StaleLeaderServes) && self.role.serves;
-        let role = Role { term: raft.term, serves: serves || stale, leads, leader };
+        let role = Role { term: raft.term, serves: serves || stale, has_taken_over, leads, leader };
         if role == self.role {
             return;
         }

@@ -38,6 +38,7 @@ use crate::mailbox::rules::{Effect, LARGE_GROUP, Mailbox, Now, Policy};
 use crate::map::ClusterMap;
 use crate::message::group::Call;
 use crate::message::{Refusal, keys, provisional};
+use crate::migration;
 use crate::mutant::{Mutant, is_planted};
 pub(crate) use fuzzing::{fuzz, seeds};
 use memory::{Loaded, Usage};
@@ -110,6 +111,14 @@ impl State {
             large: LARGE_GROUP,
             spare_effects: Vec::new(),
         }
+    }
+
+    /// Returns a state that can serve, without an entry for the rise.
+    #[cfg(test)]
+    pub(crate) fn at_floor(shard: ShardId, shards: u16) -> Self {
+        let mut state = Self::new(shard, shards);
+        state.rise_to_floor();
+        state
     }
 
     /// Changes the number of members from which a group counts as large.
@@ -205,6 +214,17 @@ impl State {
         self.head.level
     }
 
+    /// Whether the shard must rise before it serves or is stored (see `crate::migration`).
+    #[must_use]
+    pub const fn is_below_floor(&self) -> bool {
+        self.head.level < level::FLOOR
+    }
+
+    /// Raises the shard to the floor outside of a log. All replicas must do so at the same index.
+    pub(crate) fn rise_to_floor(&mut self) {
+        self.head.rise(level::FLOOR);
+    }
+
     /// Whether the shard has never applied a command.
     #[must_use]
     pub fn is_new(&self) -> bool {
@@ -234,10 +254,10 @@ impl State {
 
     fn clock_after(&self, batch: &Batch) -> ExpiryClock {
         let Head { mut clock, policy, .. } = self.head;
-        if self.rules() < 2 {
-            clock.advance_by_steps(batch.wall);
-        } else {
+        if migration::counts_elapsed_time(self.rules()) {
             clock.advance(batch.wall, batch.elapsed, policy.longest());
+        } else {
+            clock.advance_by_steps(batch.wall);
         }
         clock
     }
@@ -314,7 +334,7 @@ impl State {
     ) -> Result<Outcome, Refusal> {
         let now = self.now();
         if let Change::Group { call, .. } = &change
-            && now.level >= 2
+            && migration::limits_outbox(now.level)
             && call.names_users()
             && self.head.outbox.weight() >= OUTBOX_FULL_BYTES
         {

@@ -14,10 +14,7 @@ use super::recording::{BEGIN, DAY, groups, user};
 const EPOCH: Epoch = Epoch::new(BEGIN, 4);
 
 /// Returns changes that all succeed, each with the owner of its mailbox. The groups must exist.
-pub(super) fn changes(level: u8) -> Vec<(UserId, Change)> {
-    if level < standing::LEVEL {
-        return Vec::new();
-    }
+pub(super) fn changes() -> Vec<(UserId, Change)> {
     let directory = UserId::of_keys(&user("ida"));
     let keys = key_calls().into_iter().map(|call| Change::Keys { call, epoch: EPOCH });
     let mut changes = standings();

@@ -4,7 +4,7 @@
 
 use actors::ids::{Conversation, DeviceId, Epoch, GroupId, UserId};
 use actors::mailbox::change::Change;
-use actors::message::group::{CONTROL_LEVEL, Call, LinkHash, Posters};
+use actors::message::group::{Call, LinkHash, Posters};
 use actors::message::people;
 
 use super::recording::{BEGIN, DAY, user};
@@ -12,10 +12,7 @@ use super::recording::{BEGIN, DAY, user};
 const EPOCH: Epoch = Epoch::new(BEGIN, 6);
 
 /// Returns changes that all succeed, each with the owner of its mailbox.
-pub(super) fn changes(level: u8) -> Vec<(UserId, Change)> {
-    if level < CONTROL_LEVEL {
-        return Vec::new();
-    }
+pub(super) fn changes() -> Vec<(UserId, Change)> {
     let choir = GroupId::parse("choir").unwrap();
     let register = Change::Register { epoch: EPOCH, password: "$argon2id$".into() };
     let mut changes = Vec::from(["noa", "oli", "pia"].map(|name| (user(name), register.clone())));

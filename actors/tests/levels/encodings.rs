@@ -6,6 +6,7 @@ use std::io::Write as _;
 
 use actors::codec;
 use actors::ids::UserId;
+use actors::level::FLOOR;
 use actors::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use actors::message::Refusal;
 use actors::packet::{Answer, Question};
@@ -57,6 +58,17 @@ fn released_bytes_keep_their_meaning() {
     check::<Command>("command");
 }
 
+/// A program of the floor would close its link for an unknown question.
+#[test]
+fn each_unreleased_question_names_its_level() {
+    let name = |text: &str| text.split([' ', '(']).next().unwrap().to_owned();
+    let released: Vec<String> = samples("question").iter().map(|(_, text)| name(text)).collect();
+    for question in variants::all::<Question>() {
+        let name = name(&format!("{question:?}"));
+        assert!(released.contains(&name) || question.level() > FLOOR, "{name} needs `level N`");
+    }
+}
+
 #[test]
 fn each_stored_part_keeps_its_place_and_its_digest() {
     for (released, description) in samples("part") {
@@ -67,6 +79,12 @@ fn each_stored_part_keeps_its_place_and_its_digest() {
         assert_eq!(checkpoint::digest(&mailbox), digest, "{description}");
         let mut written = checkpoint::save(&mut mailbox, &mut CheckpointIndex::default(), level);
         let (_, head) = written.puts.pop().unwrap();
-        assert_eq!(without_version(level, head), without_version(level, released), "{description}");
+        if level < FLOOR {
+            let loader = Loader::new(UserId::parse("bob").unwrap(), &[head]).unwrap();
+            assert_eq!(loader.finish(&[]).unwrap().0, mailbox, "{description}");
+        } else {
+            let [head, released] = [head, released].map(|bytes| without_version(level, bytes));
+            assert_eq!(head, released, "{description}");
+        }
     }
 }

@@ -21,7 +21,7 @@ use actors::codec;
 use actors::directory;
 use actors::fuzzing;
 use actors::ids::{ShardId, UserId};
-use actors::level::NEWEST;
+use actors::level::{self, FLOOR, NEWEST, READABLE};
 use actors::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use actors::mailbox::rules::Mailbox;
 use actors::packet::Packet;
@@ -49,6 +49,15 @@ const RELEASED: [(&[u8], &str); 6] = [
     (include_bytes!("level-4.log"), include_str!("level-4.txt")),
     (include_bytes!("level-5.log"), include_str!("level-5.txt")),
     (include_bytes!("level-6.log"), include_str!("level-6.txt")),
+];
+
+/// Sum of the digests of the mailboxes in the samples, for each level below the floor.
+const MIGRATED: [u64; 5] = [
+    17_509_522_912_282_986_150,
+    12_910_994_816_398_682_113,
+    4_700_189_093_985_911_290,
+    1_497_346_314_884_878_876,
+    9_335_227_808_629_018_795,
 ];
 
 /// Returns each level with its logs and samples: those of the releases, and the newest one.
@@ -194,8 +203,38 @@ fn without_version(level: u8, mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
+/// Encodes a batch as the release of a level did.
+fn batch_as_at(level: u8, batch: &Batch) -> Vec<u8> {
+    if level == READABLE {
+        return codec::encode(&(batch.wall, &batch.commands));
+    }
+    let mut bytes = batch.encode(level);
+    bytes[0] = level;
+    bytes
+}
+
+/// Writes each mailbox over its old form, and reads it again. Returns the sum of their digests.
+fn assert_mailboxes_migrate(mut disk: Disk) -> u64 {
+    let (mut sum, mut fresh) = (0_u64, Disk::new());
+    for (user, chunks) in mailboxes(&disk) {
+        let (mut mailbox, mut stored) = read(&disk, &user, chunks);
+        let mut copy = mailbox.clone();
+        sum = sum.wrapping_add(checkpoint::digest(&mailbox));
+        let changes = checkpoint::save(&mut mailbox, &mut stored, FLOOR);
+        changes.deletes.iter().for_each(|key| drop(disk.remove(key).unwrap()));
+        disk.extend(changes.puts);
+        assert_eq!(level::read(&disk[&checkpoint::head_keys(&user, 1)[0]]).unwrap().level, FLOOR);
+        assert_eq!(read(&disk, &user, stored.chunks()), (mailbox, stored), "{user}");
+        fresh.extend(checkpoint::save(&mut copy, &mut CheckpointIndex::default(), FLOOR).puts);
+    }
+    let mut keys = disk.keys().filter(|key| key[0] == checkpoint::PREFIX);
+    assert_eq!(keys.find(|key| !fresh.contains_key(*key)), None, "no stray key");
+    sum
+}
+
 #[test]
 fn stored_data_is_read_and_written_as_it_was() {
+    let mut migrated = Vec::new();
     for (level, _, samples) in levels() {
         let mut disk = Disk::new();
         let mut key = None;
@@ -203,7 +242,7 @@ fn stored_data_is_read_and_written_as_it_was() {
             let (kind, hex) = sample.split_once(' ').unwrap();
             let old = bytes(hex);
             let new = match kind {
-                "batch" => Batch::decode(&old).unwrap().encode(level),
+                "batch" => batch_as_at(level, &Batch::decode(&old).unwrap()),
                 "members" => codec::encode(&codec::decode::<members::Change>(&old).unwrap()),
                 "packet" => codec::encode(&codec::decode::<Packet>(&old).unwrap()),
                 "head" => {
@@ -229,7 +268,12 @@ fn stored_data_is_read_and_written_as_it_was() {
         // The schedule must stay readable. Its bytes depend on the times of the checkpoints.
         new_state(0).restore_schedule(&with_prefix(&disk, SCHEDULE_PREFIX)).unwrap();
         disk.retain(|key, _| key[0] != SCHEDULE_PREFIX);
+        assert!(disk.len() > 20);
         let mut written = rewritten_directory(&disk);
+        if level < FLOOR {
+            migrated.push(assert_mailboxes_migrate(disk.clone()));
+            disk.retain(|key, _| key[0] != checkpoint::PREFIX);
+        }
         for (user, chunks) in mailboxes(&disk) {
             let (mut mailbox, _) = read(&disk, &user, chunks);
             written.extend(
@@ -245,7 +289,7 @@ fn stored_data_is_read_and_written_as_it_was() {
             });
             values.collect()
         };
-        assert!(disk.len() > 20);
         assert_eq!(comparable(written), comparable(disk), "level {level}");
     }
+    assert_eq!(migrated, MIGRATED);
 }

@@ -15,7 +15,7 @@ use actors::ids::{
 use actors::mailbox::change::{Change, Outcome};
 use actors::mailbox::rules::Policy;
 use actors::message::group::{Call, LinkHash, Posters};
-use actors::message::{Content, Extra, Send, gaps, keys, people};
+use actors::message::{Content, Extra, Send, keys, people};
 use actors::packet::{Envelope, EnvelopeKind, Packet};
 use actors::shard::replica::members;
 use actors::shard::state::{Batch, Command, State};
@@ -91,8 +91,8 @@ fn content(text: &str, rich: bool) -> Arc<Content> {
     })
 }
 
-fn group_call(chance: &mut SplitMix64, level: u8) -> Call {
-    if level > 1 && chance.one_in(3) {
+fn group_call(chance: &mut SplitMix64) -> Call {
+    if chance.one_in(3) {
         return match chance.below(6) {
             0 => access_calls()[chance.below(2) as usize].clone(),
             1 => Call::Link(None),
@@ -110,7 +110,7 @@ fn group_call(chance: &mut SplitMix64, level: u8) -> Call {
     }
 }
 
-/// Returns the commands of groups that level 2 has added.
+/// Returns the commands about access to a group.
 fn access_calls() -> [Call; 4] {
     let configure = |posters| {
         let (title, icon, status) = (Some("Club".into()), None, None);
@@ -121,11 +121,8 @@ fn access_calls() -> [Call; 4] {
     [all, admins, Call::Link(Some(link)), Call::Join(link)]
 }
 
-/// Returns changes that create an account outside the directory, if the level has one.
-fn directory_changes(level: u8) -> Vec<Change> {
-    if level < directory::LEVEL {
-        return Vec::new();
-    }
+/// Returns changes that create an account outside the directory.
+fn directory_changes() -> Vec<Change> {
     let mail = MailAddress::parse("hidden@example.org").unwrap();
     vec![
         Change::Open { epoch: Epoch::new(BEGIN, 1) },
@@ -134,8 +131,8 @@ fn directory_changes(level: u8) -> Vec<Change> {
     ]
 }
 
-/// Returns the changes of a key directory that a level knows.
-fn key_changes(level: u8) -> Vec<Change> {
+/// Returns the changes of a key directory.
+fn key_changes() -> Vec<Change> {
     let device = DeviceId::parse("phone").unwrap();
     let package = |text: &str| keys::Package::from(text.as_bytes());
     let first = format!(
@@ -150,27 +147,21 @@ fn key_changes(level: u8) -> Vec<Change> {
         keys::Call::ReplaceWithLong { device, single, last, long: package("long") },
         keys::Call::TakeShare { request: 8, except: None, by: UserId::parse("bob").ok() },
     ];
-    let known = calls.into_iter().filter(|call| call.level() <= level);
-    known.map(|call| Change::Keys { call, epoch: Epoch::new(BEGIN, 6) }).collect()
+    calls.map(|call| Change::Keys { call, epoch: Epoch::new(BEGIN, 6) }).into()
 }
 
 /// Returns a message. Some are repeated, and some reuse the id of another one.
-fn message(
-    chance: &mut SplitMix64,
-    wall: Timestamp,
-    sent: &mut u64,
-    level: u8,
-) -> (UserId, Change) {
+fn message(chance: &mut SplitMix64, wall: Timestamp, sent: &mut u64) -> (UserId, Change) {
     let to = chance.user();
     let to = chance.conversation(to);
     *sent += 1;
     let number = if chance.one_in(8) { *sent - chance.below(4).min(*sent) } else { *sent };
     let cid = Cid::parse(&format!("c{number}")).unwrap();
     let mut content = content(chance.one_of(&["hi", "hi", "hi", "hello"]), chance.one_in(9));
-    if level >= gaps::LEVEL && chance.one_in(8) {
+    if chance.one_in(8) {
         let invitation = Arc::make_mut(&mut content);
         (invitation.kind, invitation.body) = (Kind::parse(".mls").unwrap(), "AAAA BBBB".into());
-    } else if level >= 6 && chance.one_in(4) {
+    } else if chance.one_in(4) {
         Arc::make_mut(&mut content).kind = Kind::parse(".reaction").unwrap();
     }
     let (from, device) = (chance.user(), chance.device());
@@ -180,11 +171,11 @@ fn message(
     (to.owner(), Change::Append { mid, send })
 }
 
-fn change(chance: &mut SplitMix64, wall: Timestamp, sent: &mut u64, level: u8) -> (UserId, Change) {
+fn change(chance: &mut SplitMix64, wall: Timestamp, sent: &mut u64) -> (UserId, Change) {
     let epoch = Epoch::new(wall, chance.wide());
     let owner = chance.user();
     let change = match chance.below(63) {
-        0..24 => return message(chance, wall, sent, level),
+        0..24 => return message(chance, wall, sent),
         24..27 => Change::Register { epoch, password: "$argon2id$old".into() },
         27..34 => Change::Connect { device: chance.device(), epoch },
         34..42 => Change::Acknowledge { device: chance.device(), n: Number(chance.below(60)) },
@@ -196,7 +187,7 @@ fn change(chance: &mut SplitMix64, wall: Timestamp, sent: &mut u64, level: u8) -
         47..50 => Change::Expire,
         50..54 => {
             let (by, group) = (chance.user(), chance.group());
-            let call = Box::new(group_call(chance, level));
+            let call = Box::new(group_call(chance));
             return (UserId::of_group(&group), Change::Group { by, call, epoch });
         }
         60.. if !chance.1.is_empty() => {
@@ -266,8 +257,8 @@ fn apply_absences(shards: &mut [Shard]) {
     }
 }
 
-fn scripted_changes(level: u8) -> impl Iterator<Item = (UserId, Change)> {
-    accounts::changes(level).into_iter().chain(clubs::changes(level))
+fn scripted_changes() -> impl Iterator<Item = (UserId, Change)> {
+    accounts::changes().into_iter().chain(clubs::changes())
 }
 
 /// Returns two shards with the groups, and with the accounts that get no random commands.
@@ -276,15 +267,11 @@ fn prepared(chance: &mut SplitMix64, level: u8) -> Vec<Shard> {
     let shards = (0..SHARDS).map(|shard| Shard { state: new_state(shard), log: Log::default() });
     let mut shards: Vec<Shard> = shards.collect();
     let policy = Policy { expiry: 3 * DAY, history: 2 * DAY };
-    let has_absences = level >= gaps::LEVEL;
     for shard in &mut shards {
-        let mut commands = vec![Command::Policy(policy)];
-        commands.extend((level > 1).then_some(Command::level(level)));
-        shard.apply(if has_absences { absences::BEGIN } else { wall }, Duration::ZERO, commands);
+        let commands = vec![Command::Policy(policy), Command::level(level)];
+        shard.apply(absences::BEGIN, Duration::ZERO, commands);
     }
-    if has_absences {
-        apply_absences(&mut shards);
-    }
+    apply_absences(&mut shards);
     for (group, count) in groups().into_iter().zip([5, 2]) {
         let owner = UserId::of_group(&group);
         let members = NAMES[..count].iter().map(|name| user(name)).collect();
@@ -295,16 +282,16 @@ fn prepared(chance: &mut SplitMix64, level: u8) -> Vec<Shard> {
         shards[at].apply(wall, Duration::ZERO, vec![Command::Mailbox(owner, change)]);
     }
     let directory = UserId::of_keys(&user("ann"));
-    for change in key_changes(level) {
+    for change in key_changes() {
         let commands = vec![Command::Mailbox(directory.clone(), change)];
         shards[usize::from(shard_of(&directory, SHARDS).0)].apply(wall, Duration::ZERO, commands);
     }
     let hidden = user("hidden");
-    for change in directory_changes(level) {
+    for change in directory_changes() {
         let commands = vec![Command::Mailbox(hidden.clone(), change)];
         shards[usize::from(shard_of(&hidden, SHARDS).0)].apply(wall, Duration::ZERO, commands);
     }
-    for (owner, change) in scripted_changes(level) {
+    for (owner, change) in scripted_changes() {
         let shard = &mut shards[usize::from(shard_of(&owner, SHARDS).0)];
         let command = Command::Mailbox(owner, change);
         let outcomes = shard.apply(wall, Duration::ZERO, vec![command.clone()]);
@@ -326,7 +313,7 @@ fn run(level: u8, entries: usize) -> Vec<Shard> {
         let shown = if chance.one_in(200) { wall.after(30 * DAY) } else { late };
         let mut batches: Vec<Vec<Command>> = shards.iter().map(|_| Vec::new()).collect();
         for _ in 0..=chance.below(4) {
-            let (owner, change) = change(&mut chance, wall, &mut sent, level);
+            let (owner, change) = change(&mut chance, wall, &mut sent);
             let at = usize::from(shard_of(&owner, SHARDS).0);
             batches[at].push(Command::Mailbox(owner, change));
         }
@@ -404,21 +391,19 @@ fn all_commands(level: u8, shards: &[Shard]) -> Batch {
     ];
     let call = |call| Change::Group { by: ann.clone(), call: Box::new(call), epoch };
     changes.extend(calls.map(call));
-    if level > 1 {
-        changes.extend(access_calls().map(call));
-        changes.push(Change::Subscribe { device: device.clone(), subscription: Some("{}".into()) });
-        changes.push(Change::EndSubscription("{}".into()));
-    }
+    changes.extend(access_calls().map(call));
+    changes.push(Change::Subscribe { device: device.clone(), subscription: Some("{}".into()) });
+    changes.push(Change::EndSubscription("{}".into()));
     changes.extend(people.map(Change::People));
-    changes.extend(key_changes(level));
-    changes.extend(directory_changes(level));
-    changes.extend(scripted_changes(level).map(|(_, change)| change));
-    changes.extend((level >= gaps::LEVEL).then_some(Change::Renew { epoch, is_reported: true }));
+    changes.extend(key_changes());
+    changes.extend(directory_changes());
+    changes.extend(scripted_changes().map(|(_, change)| change));
+    changes.push(Change::Renew { epoch, is_reported: true });
     let changes = changes.into_iter().map(|change| Command::Mailbox(bob.clone(), change));
     let mut commands: Vec<Command> = changes.collect();
     commands.push(Command::Taken { by: ShardId(1), upto: 70_000 });
     commands.push(Command::Policy(Policy::default()));
-    commands.extend((level > 1).then_some(Command::level(level)));
+    commands.push(Command::level(level));
     let batches = shards.iter().flat_map(|shard| &shard.log.0);
     let mut seen = BTreeSet::new();
     for command in batches.flat_map(|bytes| Batch::decode(bytes).unwrap().commands) {

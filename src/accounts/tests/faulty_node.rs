@@ -19,7 +19,7 @@ use actors::message::moderation::OwnerKind;
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::node::{Node, Options};
-use actors::packet::{Answer, ListUploads, Question};
+use actors::packet::{Answer, Question};
 use actors::router::{Addition, NotAdded, ProfilePurpose, Router, UserPage};
 use actors::shard::leader::Quota;
 use actors::shard::replica::Pace;
@@ -45,10 +45,6 @@ pub(super) async fn fail_each_step<Case>(
     let data = tempfile::tempdir().unwrap();
     let node = start(&data).await;
     let sound = accounts(Arc::new(node.router().clone()));
-    let user = UserId::parse("anyone").unwrap();
-    let has_level =
-        async || sound.ask(&0, ListUploads { user: user.clone() }).await != Err(Refusal::Upgrading);
-    wait_until(has_level).await;
     let mut step = 0;
     loop {
         for is_applied in [false, true] {

@@ -3,13 +3,12 @@
 mod faulty_node;
 mod workflows;
 
-use actors::level::NEWEST;
 use actors::message::Refusal;
 use actors::packet::{Answer, OpenMailbox, Wire};
 
 /// Returns the answer of a leader that replies to a request of this type.
 pub(crate) fn reply<R: Wire>(reply: R::Reply) -> Result<Answer, Refusal> {
-    Ok(R::answer(reply, NEWEST))
+    Ok(R::answer(reply))
 }
 
 /// Returns the answer to a request whose reply has no content.

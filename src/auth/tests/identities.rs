@@ -27,8 +27,6 @@ struct StoredMailbox {
 #[derive(Default)]
 struct Shards {
     users: Mutex<BTreeMap<String, StoredMailbox>>,
-    /// Whether the shards are still at level 1.
-    are_old: bool,
 }
 
 impl Shards {
@@ -56,7 +54,7 @@ impl Shards {
             Question::Register(_) => return Err(Refusal::Taken),
             _ if stored.is_erased => return Err(Refusal::Gone),
             Question::Password { old, new, .. } => {
-                let is_first = !self.are_old && old.is_empty() && stored.password.is_none();
+                let is_first = old.is_empty() && stored.password.is_none();
                 if !is_first && stored.password.as_ref() != Some(&old) {
                     return Err(Refusal::Conflict);
                 }
@@ -142,15 +140,10 @@ fn a_user_whose_mailbox_was_not_looked_up_is_refused() {
 
 #[tokio::test]
 async fn users_who_came_before_keep_their_mailbox() {
-    for are_old in [true, false] {
-        let mut cluster = Cluster::new();
-        cluster.shards.are_old = are_old;
-        cluster.shards.add("alice", None);
-        assert_eq!(cluster.user(&claims()).await, "alice");
-        // The mark is set as soon as the shard has level 2.
-        let is_marked = cluster.shards.get("alice").unwrap().password.is_some();
-        assert_eq!(is_marked, !are_old);
-    }
+    let cluster = Cluster::new();
+    cluster.shards.add("alice", None);
+    assert_eq!(cluster.user(&claims()).await, "alice");
+    assert!(cluster.shards.get("alice").unwrap().password.is_some(), "the mailbox has the mark");
 }
 
 #[tokio::test]

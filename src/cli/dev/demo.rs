@@ -193,11 +193,7 @@ async fn make_contacts(url: &str, people: &[Person]) -> Result<(), http::Failed>
     for (person, (own, ..)) in people.iter().zip(PEOPLE) {
         for (other, ..) in PEOPLE.iter().filter(|(other, ..)| *other != own) {
             let path = format!("/v1/contacts/{other}");
-            match http::call::<()>(url, Method::PUT, &path, Some(&person.token), None).await {
-                // A cluster below level 3 has no requests.
-                Err(http::Failed::Refused(fault)) if fault.code == "unavailable" => {}
-                result => result?,
-            }
+            http::call::<()>(url, Method::PUT, &path, Some(&person.token), None).await?;
         }
     }
     Ok(())

@@ -82,8 +82,8 @@ impl Release {
     pub(super) fn check(&self, config: &Path) -> Outcome {
         self.run([OsStr::new("check"), config.as_os_str()], config).map_err(|why| {
             Failure::configuration(format!(
-                "version {} refuses the configuration, so nothing was changed\n  {why}\n  to do: correct it as \
-                 the changelog says, and repeat the command",
+                "version {} refuses the configuration or the running node, so nothing was changed\n  {why}\n  to do: \
+                 correct this as the changelog says, and repeat the command",
                 self.version
             ))
         })
@@ -139,11 +139,6 @@ pub(super) fn check_way_back(program: &Path, config: &Path) -> Outcome {
 /// Returns the errors that a program finds in a configuration, if it refuses the file.
 pub(super) fn config_refusal(program: &Path, config: &Path) -> Option<String> {
     output(Command::new(program).arg("check").arg(config)).err()
-}
-
-/// Returns whether a version is older than `rookery setup --backup-to DIR`.
-pub(super) fn ignores_backup_directory(version: &str) -> bool {
-    matches!(numbers(version)[..], [0, minor, ..] if minor < 6)
 }
 
 /// Asks a program for its version.

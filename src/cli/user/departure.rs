@@ -10,8 +10,8 @@ use crate::cli::output::{confirm, plural};
 use crate::cli::{Failure, Outcome, say};
 
 /// Note about the files that no command can assign to a user.
-pub(super) const WITHOUT_OWNER: &str = "files from version 0.2.0, or from before the cluster had \
-    level 3, have no owner: they stay until they expire";
+pub(super) const WITHOUT_OWNER: &str =
+    "files from before the nodes recorded uploaders have no owner: they stay until they expire";
 
 /// Arguments of `rookery user offboard`.
 #[derive(clap::Args)]
@@ -136,8 +136,6 @@ pub(super) async fn files(
         let (status, body) = client.send(method.clone(), &path, None, ANSWER_WITHIN).await?;
         let page: UserFiles = match status {
             StatusCode::OK => serde_json::from_slice(&body).map_err(other_version)?,
-            // An older node lacks the call. Its cluster is below level 3, so no file has an owner.
-            StatusCode::NOT_FOUND if from == 0 => break,
             _ => return Err(client.refusal(status, &body)),
         };
         files.extend(page.files);

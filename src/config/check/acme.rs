@@ -1,6 +1,5 @@
 //! ACME: validates the section `[acme]` and the names for the certificates.
 
-use actors::register;
 use rustls::pki_types::DnsName;
 
 use super::super::node::host_of_url;
@@ -13,11 +12,6 @@ pub(super) fn check(findings: &mut Findings, config: &Config) {
     let Some(acme) = &config.acme else { return };
     if config.tls.is_some() {
         findings.wrong("acme", "cannot be combined with [tls]; remove one of the two sections");
-    }
-    if config.cluster.level_max < register::LEVEL {
-        let what =
-            format!("must be at least {} with [acme]; use [tls] until then", register::LEVEL);
-        findings.wrong("cluster.level_max", what);
     }
     if !is_url(&acme.directory) || !acme.directory.starts_with("https://") {
         let what = format!("must be https://host/path, not {:?}", acme.directory);

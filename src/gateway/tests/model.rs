@@ -16,8 +16,8 @@ use actors::message::{
     Accepted, Content, DeviceInfo, Entry, EntryKind, Extra, Position, Refusal, Resumed,
 };
 use actors::packet::{
-    CheckCids, GetAccess, LeaderRequest, ListDevices, Presence, PresenceRequest, Question,
-    ShardEvent, ShardRequest, Signal,
+    Cost, GetAccess, LeaderRequest, ListDevices, Presence, PresenceRequest, Question, Reserve,
+    Reserved, ShardEvent, ShardRequest, Signal, Verdict,
 };
 use actors::router::{Addition, Inbound, NoLeader, NotAdded};
 use futures_util::future::BoxFuture;
@@ -195,8 +195,9 @@ pub(super) fn answers(packet: LeaderRequest, refusal: Option<Refusal>) -> Vec<Sh
             vec![ShardEvent::Answer { request, answer: reply::<ListDevices>(vec![info]) }]
         }
         ShardRequest::Question { request, question: Question::Reserve { claims, .. } } => {
-            let (taken, all) = (vec![false; claims.len()], Some(Vec::new()));
-            vec![ShardEvent::Answer { request, answer: reply::<CheckCids>((taken, all)) }]
+            let (verdicts, all) = (vec![Verdict::Granted; claims.len()], Some(Vec::new()));
+            let reserved = Reserved { verdicts, all, credit: Cost::CREDIT_MAX };
+            vec![ShardEvent::Answer { request, answer: reply::<Reserve>(reserved) }]
         }
         ShardRequest::Question { request, question: Question::RemoveDevice { device, .. } }
             if device.as_str() == "old" =>

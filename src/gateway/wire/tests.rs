@@ -615,8 +615,11 @@ fn group_events_and_replies_match_the_protocol() {
     let entry = json!({"group": "G1", "title": "Club", "role": "member"});
     assert_eq!(listed["ok"], json!({"groups": [entry]}));
     let progress = Progress { user: by, delivered: Seq(4), read: Seq(3) };
-    let receipts =
-        ok(GroupBody::Receipts(vec![(progress, [(Seq(2), Seq(3))].into_iter().collect()).into()]));
+    let receipts = ok(GroupBody::Receipts(vec![actors::message::group::Receipts {
+        progress,
+        expired: [(Seq(2), Seq(3))].into_iter().collect(),
+        since: None,
+    }]));
     let entry = json!({"user": "al", "delivered": 4, "read": 3, "expired": [{"from": 2, "to": 3}]});
     assert_eq!(receipts["ok"], json!({"receipts": [entry]}));
 }

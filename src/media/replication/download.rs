@@ -53,7 +53,6 @@ impl Download {
                 self.stores.rotate_left(1);
                 self.resume().await?
             }
-            // A node of an earlier release ends the stream after each MiB.
             None => self.resume().await?,
         };
         piece.truncate(usize::try_from(self.part.end - self.part.start).unwrap_or(usize::MAX));

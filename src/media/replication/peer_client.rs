@@ -333,7 +333,7 @@ impl Peer {
         .await
     }
 
-    /// Returns a part of a file as it arrives. A node of an earlier release sends at most 1 MiB.
+    /// Returns a part of a file as it arrives.
     pub(crate) async fn stream(
         self: &Arc<Self>,
         id: &FileId,

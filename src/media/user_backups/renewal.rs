@@ -61,7 +61,7 @@ impl Renewal {
         let (mut after, mut failed) = (None, 0);
         loop {
             let question = ListDueOwners { at, after };
-            // The status reports a shard without a leader, and an older level has no backups.
+            // The status reports a shard without a leader.
             let Ok((mut owners, more)) = self.router.request_shard(shard, question, PATIENCE).await
             else {
                 return failed;

@@ -116,7 +116,6 @@ pub(in crate::rest) fn check_name(rest: &Rest, user: &UserId) -> Result<(), Prob
 async fn register_openly(rest: &Rest, new: NewAccount) -> Result<Response, Problem> {
     let NewAccount { user, credential, profile, login } = new;
     match credential {
-        // Shards of all levels know this way.
         NewCredential::Password(password) => {
             // With neither way to log in, a registration still gives its one token.
             if rest.passkeys.is_some() {

@@ -13,7 +13,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use super::forms::{GroupInvitation, GroupLinkState, GroupLinksResponse};
+use super::forms::{GroupInvitation, GroupLinksResponse};
 use super::{links, of_group};
 use crate::api::{Code, Problem, input};
 use crate::config::Inviters;
@@ -46,8 +46,7 @@ pub(in crate::rest) async fn list(
     let (admins, has_link) = admins_of(&rest, &group, by).await?;
     let link = match rest.accounts.ask(&group, GetGroupLink).await.map(|found| found.1) {
         Ok(Some(link)) if has_link => Some(links::state_of(&rest, &link).await?),
-        Err(Refusal::Upgrading) if has_link => Some(GroupLinkState::default()),
-        Ok(_) | Err(Refusal::Upgrading) => None,
+        Ok(_) => None,
         Err(refusal) => return Err(of_group(refusal, &group)),
     };
     let describe = |(by, invitation): (UserId, Invitation)| GroupInvitation {
@@ -119,7 +118,7 @@ async fn open_invitations(
     let now = rest.accounts.backend.now();
     let of_admin = |admin: UserId| async move {
         let mut all = match rest.accounts.ask(&admin, ListInvitations).await {
-            Err(Refusal::NotFound | Refusal::Gone | Refusal::Upgrading) => Vec::new(),
+            Err(Refusal::NotFound | Refusal::Gone) => Vec::new(),
             all => all?,
         };
         // People who have left can return by an invitation that has no use left.

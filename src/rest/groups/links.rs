@@ -5,7 +5,7 @@ use std::sync::Arc;
 use actors::message::Refusal;
 use actors::message::group::{Call, LinkState};
 use actors::message::sign_in::Refused;
-use actors::packet::{ChangeGroup, GetGroupTitle};
+use actors::packet::ChangeGroup;
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -107,19 +107,11 @@ pub(in crate::rest) async fn preview(
     let refused = links::refused("secret");
     let link = group_links::read(&links::secret_in(&bytes)?);
     let (group, hash) = link.ok_or(Refusal::NotFound).map_err(refused)?;
-    let (title, link) = match rest.accounts.find_group_link(&group, hash).await {
-        Err(Refusal::Upgrading) => {
-            let title = rest.accounts.ask(&group, GetGroupTitle { hash }).await.map_err(refused)?;
-            (title, GroupLinkState::default())
-        }
-        found => {
-            let (title, link) = found.map_err(refused)?;
-            if link.has_expired(rest.accounts.backend.now()) {
-                return Err(refused(Refused::ExpiredLink.into()));
-            }
-            (title, state_of(&rest, &link).await?)
-        }
-    };
+    let (title, link) = rest.accounts.find_group_link(&group, hash).await.map_err(refused)?;
+    if link.has_expired(rest.accounts.backend.now()) {
+        return Err(refused(Refused::ExpiredLink.into()));
+    }
+    let link = state_of(&rest, &link).await?;
     let group = InvitedGroup { group: group.to_string(), title: title.into() };
     Ok(Json(GroupLinkPreview { group, link }))
 }

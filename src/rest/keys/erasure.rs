@@ -3,7 +3,6 @@
 //! The device verifies the order again. Released pages do not, so they rely on this check.
 
 use actors::ids::{Conversation, DeviceId};
-use actors::message::Refusal;
 use actors::message::recovery::is_spare;
 use actors::packet::{OrderErasure, Signal};
 use rand::Rng;
@@ -50,8 +49,5 @@ pub(in crate::rest) async fn pass_on(
         urgent: false,
     };
     let order = order.filter(|_| !chain.is_empty()).map(signal).map(Box::new);
-    match rest.accounts.ask(user, OrderErasure { device: device.clone(), order }).await {
-        Err(Refusal::Upgrading) => Ok(()),
-        ordered => Ok(ordered?),
-    }
+    Ok(rest.accounts.ask(user, OrderErasure { device: device.clone(), order }).await?)
 }

@@ -26,11 +26,12 @@ use actors::message::access::{Access, Revocation};
 use actors::message::history::{ConversationPage, HistoryPage};
 use actors::message::moderation::OwnerKind;
 use actors::message::people::ProfileSummary;
+use actors::message::sign_in;
 use actors::message::{self, Accepted, DeviceInfo, Refusal};
 use actors::packet::{
-    Answer, GetAccess, GetChain, GetExpired, GetPassword, GetPresence, ListContacts,
-    ListConversations, ListDevices, ListDormantDevices, ListGroups, ListReports, ListSessions,
-    Presence, Question, ReadHistory,
+    Answer, GetAccess, GetChain, GetCredentials, GetExpired, GetFormats, GetPassword, GetPresence,
+    GetProvisional, GetRecovery, GetStanding, ListContacts, ListConversations, ListDevices,
+    ListDormantDevices, ListGroups, ListReports, ListSessions, Presence, Question, ReadHistory,
 };
 use actors::router::{Addition, NotAdded, ProfilePurpose, UserPage};
 use axum::Router;
@@ -114,17 +115,27 @@ fn fixed_answer(question: Question) -> Result<Answer, Refusal> {
         Question::Moderation(_) => reply::<ListReports>(Vec::new()),
         Question::Devices => reply::<ListDevices>(Vec::new()),
         Question::Sessions => reply::<ListSessions>(Vec::new()),
-        Question::SignIn(_)
-        | Question::Recovery(_)
-        | Question::Standing
-        | Question::Bots
-        | Question::Formats
+        Question::SignIn(sign_in::Query::Account) => {
+            reply::<GetCredentials>(Box::new(sign_in::Account {
+                password: None,
+                passkeys: Vec::new(),
+                reset: None,
+                registration: None,
+                revocations: 0,
+                is_locked: false,
+            }))
+        }
+        Question::Recovery(_) => reply::<GetRecovery>(Default::default()),
+        Question::Standing => reply::<GetStanding>(Box::default()),
+        Question::Formats => reply::<GetFormats>(Default::default()),
+        Question::Provisional => reply::<GetProvisional>(Box::default()),
+        Question::Bots
+        | Question::SignIn(_)
         | Question::Trimmed { .. }
         | Question::TrimmedChanges(_)
         | Question::KeptInvitations(_)
         | Question::Chains
-        | Question::Digests(_)
-        | Question::Provisional => Err(Refusal::Upgrading),
+        | Question::Digests(_) => Err(Refusal::NotFound),
         Question::Groups => reply::<ListGroups>(Vec::new()),
         Question::Contacts(_) => reply::<ListContacts>(Vec::new()),
         Question::Uploaders(_)

@@ -95,15 +95,3 @@ async fn the_list_of_conversations_has_their_expired_ranges() {
     let list = stage.get("/v1/conversations", &stage.token).await.body;
     assert_eq!(list["conversations"][0]["expired"], json!([{"from": 3, "to": 7}]), "{list}");
 }
-
-#[tokio::test]
-async fn below_level_5_the_calls_for_long_absences_claim_nothing() {
-    let stage = stage_of(HistoryPage::default());
-    let get = async |path: &str| stage.get(path, &stage.token).await;
-    assert_eq!(get("/v1/trimmed").await.body["code"], "not_found");
-    let invitations = get("/v1/conversations/u:bob/invitations").await.body;
-    assert_eq!(invitations, json!({"messages": [], "more": false}));
-    assert_eq!(get("/v1/users/bob/devices?ended=true").await.body, json!({"entries": []}));
-    let page = get("/v1/conversations/u:bob/messages").await.body;
-    assert_eq!(page, json!({"messages": [], "more": false, "n": 0}));
-}

@@ -38,7 +38,7 @@ const STEADY_MS: &str = "3000";
 /// Version of the program that a node acts as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Version {
-    /// Uses only the oldest level. A debug build also refuses data of other levels.
+    /// Uses only the floor. A debug build also refuses data of newer levels.
     Older,
     /// Uses all levels.
     Newer,
@@ -120,7 +120,7 @@ impl Cluster {
     /// connects to the others through the proxy.
     fn configure(&self, index: usize) -> Result<(), String> {
         let level_max = match self.nodes[index].version {
-            Version::Older => format!("level_max = {}\n", level::OLDEST),
+            Version::Older => format!("level_max = {}\n", level::FLOOR),
             Version::Newer => String::new(),
         };
         let mut text = format!(
@@ -316,7 +316,7 @@ impl Cluster {
         let node = &self.nodes[index];
         let log = self.dir.join(format!("{}.log", node.name));
         if node.version == Version::Older {
-            command.env("ROOKERY_LEVEL_NEWEST", level::OLDEST.to_string());
+            command.env("ROOKERY_LEVEL_NEWEST", level::FLOOR.to_string());
         }
         command.env("ROOKERY_CRASH_ON_SIGUSR1", "1").env("ROOKERY_LEVEL_STEADY_MS", STEADY_MS);
         command.env("ROOKERY_CLOCK_OFFSET_FILE", self.clock(index));

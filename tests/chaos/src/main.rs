@@ -81,8 +81,8 @@ struct Arguments {
     /// Kinds of fault, separated by commas [default: all except upgrade].
     #[arg(long, value_delimiter = ',', value_parser = fault(), conflicts_with = "encrypted")]
     faults: Vec<Fault>,
-    /// Add the fault upgrade. A release build then runs without faults for ten minutes, until the
-    /// level rises.
+    /// Add the fault upgrade. If a level is new, a release build then runs without faults for ten
+    /// minutes, until it rises.
     #[arg(long, conflicts_with = "encrypted")]
     upgrade: bool,
     /// Directory for the nodes' data and logs. Its old contents are deleted.

@@ -55,9 +55,7 @@ impl Person {
 /// Starts the stopped node with changed settings.
 async fn start(cluster: &Cluster, edit: &str) {
     fs::write(cluster.config_file(), edited(cluster, edit)).unwrap();
-    let mut program = ROOKERY.command();
-    program.env("ROOKERY_LEVEL_STEADY_MS", "0");
-    cluster.start_node_by(program, "a");
+    cluster.start_node("a");
     cluster.ready().await;
 }
 
@@ -104,26 +102,13 @@ async fn an_acceptance_an_answer_or_an_invitation_makes_a_contact_for_good() {
 }
 
 #[tokio::test]
-async fn only_conversations_after_the_upgrade_are_requests() {
+async fn an_introduction_has_the_age_of_the_account_and_the_common_groups() {
     let cluster = Cluster::prepared(ROOKERY, 1, "");
-    start(&cluster, "cluster.shards = 1\ncluster.level_max = 2").await;
+    start(&cluster, "cluster.shards = 1").await;
     let ann = Person::register(&cluster, "ann").await;
-    let bob = Person::register(&cluster, "bob").await;
-    bob.send("ann", "1", "text").await;
-    assert_eq!(ann.strangers("bob,eve").await, json!([]));
-    assert_eq!(ann.accept("bob").await.status, 503);
-
-    cluster.terminate("a").await;
-    start(&cluster, "cluster.level_max = 3").await;
-    eventually("the level should rise", || async {
-        (ann.strangers("eve").await == json!(["eve"])).then_some(())
-    })
-    .await;
     let before = actors::clock::wall().0;
     let eve = Person::register(&cluster, "eve").await;
     eve.send("ann", "1", "text").await;
-    bob.send("ann", "2", "text").await;
-    ann.send("bob", "1", ".seen").await;
     ann.post("groups", json!({"cid": "a", "title": "Without Eve", "members": []})).await;
     eve.post("groups", json!({"cid": "b", "title": "Without Ann", "members": []})).await;
     let choir = eve.post("groups", json!({"cid": "c", "title": "Choir", "members": ["ann"]})).await;
@@ -133,7 +118,6 @@ async fn only_conversations_after_the_upgrade_are_requests() {
     .await;
     assert_eq!(facts["groups"], json!([{"group": choir["group"], "title": "Choir"}]));
     assert!(facts["created_at"].as_u64().unwrap().abs_diff(before) < 2 * 3_600_000);
-    assert_eq!(ann.get("users/bob/introduction").await.body, json!({"groups": []}));
     assert_eq!(ann.get("users/nobody/introduction").await.status, 404);
-    assert_eq!(ann.strangers("bob,eve").await, json!(["eve"]));
+    assert_eq!(ann.strangers("eve").await, json!(["eve"]));
 }

@@ -2,18 +2,14 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
-use actors::ids::{UserId, shard_of};
 use hyper::Method;
-use rookery::auth::Tokens;
 use serde_json::{Value, json};
-use testkit::client::socket::Socket;
 use testkit::client::web::{self, Answer};
+use testkit::cluster::Cluster;
 use testkit::cluster::commands::done;
 use testkit::cluster::config_edit::edited;
 use testkit::cluster::disks::copy_directory;
-use testkit::cluster::{Cluster, SECRET};
 use testkit::deadline::{eventually, without_pause};
 
 use crate::ROOKERY;
@@ -220,32 +216,15 @@ async fn the_directory_survives_a_lost_disk_a_restart_and_a_restore() {
 }
 
 #[tokio::test]
-async fn accounts_of_an_earlier_release_appear_at_the_level_of_the_directory() {
+async fn accounts_of_an_earlier_release_appear_in_the_directory() {
     let cluster = prepared(1, "cluster.shards = 64");
     let recorded = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/stored_data/format_3");
     copy_directory(&recorded, &cluster.data("a")).unwrap();
     cluster.start_all();
     cluster.ready().await;
-    // More accounts than the search for expired messages loads after a start.
-    let shard = |user: &str| shard_of(&UserId::parse(user).unwrap(), 64);
-    let users = (1_000..).map(|n| format!("u{n}")).filter(|user| shard(user) == shard("bob"));
-    let users: Vec<String> = users.take(100).collect();
-    let tokens = Tokens::new(SECRET, "dev");
-    for user in &users {
-        let token = tokens.issue(&UserId::parse(user).unwrap(), Duration::from_secs(3_600));
-        let mut socket = Socket::login(&cluster.first_url(), &token.unwrap().token, "phone").await;
-        socket.request("profile", json!({"name": "Zoë"})).await.unwrap();
-    }
-    let visitor = Api::visitor(&cluster, "a");
-    let early = visitor.get("directory").await;
-    assert!(early.status == 503 && early.text.contains("upgraded"), "{early:?}");
     assert_eq!(Api::operator(&cluster, "a").finds("users?limit=2").await, "alice bob");
-
-    cluster.terminate("a").await;
-    let mut program = ROOKERY.command();
-    program.env("ROOKERY_LEVEL_STEADY_MS", "0");
-    cluster.start_node_by(program, "a");
-    cluster.ready().await;
+    let visitor = Api::visitor(&cluster, "a");
+    let is_indexed = || async { (visitor.get("directory").await.status == 200).then_some(()) };
+    eventually("each account should get its entry", is_indexed).await;
     assert_eq!(visitor.finds("directory?limit=3").await, "alice bob carol");
-    assert_eq!(visitor.finds("directory?q=zoe&limit=200").await, users.join(" "));
 }

@@ -214,15 +214,6 @@ async fn an_unverified_mail_address_identifies_nobody() {
 }
 
 #[tokio::test]
-async fn below_level_3_no_readable_name_is_recorded() {
-    let company = Company::start("cluster.level_max = 2").await;
-    let refused = company.log_in(named("s1", "eve"), Value::Null).await;
-    assert_eq!((refused.status, &refused.body["retry_after_ms"]), (503, &json!(60_000)));
-    assert_eq!(company.bearer_user(json!({"sub": "s2"})).await, "s2");
-    assert_eq!(company.user(named("s2", "bob")).await, "s2");
-}
-
-#[tokio::test]
 async fn a_login_is_for_one_device_and_one_day_also_without_own_tokens() {
     let closed = "auth = { own_tokens = false, login = false, open_registration = false }";
     let company = Company::start(closed).await;

@@ -9,8 +9,6 @@ use testkit::deadline::{PATIENCE, eventually};
 
 use super::machine::Machine;
 #[cfg(debug_assertions)]
-use crate::ROOKERY;
-
 #[test]
 fn a_dry_run_and_failed_checks_change_nothing() {
     let machine = Machine::new();
@@ -167,47 +165,4 @@ fn a_relay_on_loopback_and_a_changed_mode_are_reported() {
     machine.expect("setup chat.test --dir . --behind-proxy", 2, &["Move a server behind a proxy"]);
     machine.write("cluster.toml", &machine.read("cluster.toml").replace("turn_address", "#"));
     machine.expect("check", 0, &["turn_listen", "no other machine reaches the relay"]);
-}
-
-/// A debug build stands for the earlier version, and the clock of the node for the week.
-#[cfg(debug_assertions)]
-#[tokio::test]
-async fn a_new_level_waits_for_a_week_across_restarts_or_for_the_operator() {
-    const DAY_MS: u64 = 86_400_000;
-    let _share = capacity::reserve(Load::Light);
-    for waits in [true, false] {
-        let machine = Machine::new();
-        machine.setup_behind_proxy("chat.test");
-        let start = async |newest: &str, day: u64| {
-            machine.write("clock", &(day * DAY_MS).to_string());
-            let mut command = ROOKERY.command();
-            command.env("ROOKERY_LEVEL_NEWEST", newest).env("ROOKERY_LEVEL_STEADY_MS", "0");
-            command.env("ROOKERY_CLOCK_OFFSET_FILE", machine.path("clock"));
-            let node = machine.start_with(command, "a");
-            machine.ready().await;
-            node
-        };
-        let shows = async |text: &str| {
-            let line = async || {
-                machine.run("status").1.lines().find(|it| it.starts_with(text)).map(str::to_owned)
-            };
-            eventually(text, line).await
-        };
-        let node = start("3", 0).await;
-        shows("level 3").await;
-        drop(node);
-        let node = start("4", 0).await;
-        let week = shows("level 3; 4 follows on").await;
-        shows("  not available until then: bots").await;
-        if waits {
-            drop(node);
-            let node = start("4", 6).await;
-            assert_eq!(shows("level 3; 4 follows on").await, week);
-            drop(node);
-            let _node = start("4", 8).await;
-            shows("level 4").await;
-        } else {
-            machine.expect("upgrade --finish", 0, &["level 4"]);
-        }
-    }
 }

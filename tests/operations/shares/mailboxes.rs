@@ -7,7 +7,6 @@ use testkit::client::socket::Socket;
 use testkit::client::web::{self, Answer};
 use testkit::cluster::config_edit::edited_copy;
 use testkit::cluster::{Cluster, User, unique};
-use testkit::deadline::eventually;
 
 use super::kit::Scene;
 use crate::ROOKERY;
@@ -191,12 +190,10 @@ async fn data_above_a_new_limit_stays_whole() {
     const EACH: usize = 34;
     let cluster = Cluster::prepared(ROOKERY, 1, "");
     let start = async |settings| {
-        let mut program = ROOKERY.command();
-        program.env("ROOKERY_LEVEL_STEADY_MS", "0");
-        cluster.spawn_node(program, "a", &edited_copy(&cluster, settings));
+        cluster.spawn_node(ROOKERY.command(), "a", &edited_copy(&cluster, settings));
         cluster.ready().await;
     };
-    start("cluster.level_max = 2").await;
+    start("").await;
     let (url, ann, bob) =
         (cluster.first_url(), cluster.user("ann").await, cluster.user("bob").await);
     let messages: Vec<Value> = (0..2 * EACH).map(|_| silent(&bob.conv(), LARGE)).collect();
@@ -208,16 +205,7 @@ async fn data_above_a_new_limit_stays_whole() {
         }
         ids
     };
-    let mut ids = store(&messages[..EACH]).await;
-    cluster.terminate("a").await;
-    start("").await;
-    let metrics = format!("{}/metrics", cluster.admin_url("a"));
-    let has_risen = |line: &str| line.starts_with("rookery_level") && !line.ends_with(" 2");
-    eventually("the shards should rise", || async {
-        web::get(&metrics).await.ok()?.text.lines().any(has_risen).then_some(())
-    })
-    .await;
-    ids.extend(store(&messages[EACH..]).await);
+    let ids = store(&messages).await;
     cluster.terminate("a").await;
 
     start("mailbox = { entries_max = 16, bytes_max_mib = 1, stored_max_mib = 1 }").await;

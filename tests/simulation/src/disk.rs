@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use actors::codec::BadBytes;
 use actors::damage::Report;
 use actors::ids::{ShardId, UserId};
+use actors::level;
 use actors::mailbox::checkpoint::{self, Loader};
 use actors::mailbox::rules::Mailbox;
 use actors::shard::state::State;
@@ -156,6 +157,19 @@ impl Drive {
             counts: Counts::default(),
             damage: DamageLog::default(),
         })))
+    }
+
+    /// Stores the log and the checkpoint of a shard before the first start.
+    pub(crate) fn fill(&self, record: Record, checkpoint: Option<Checkpoint>) {
+        let mut disk = self.disk();
+        disk.keep(record);
+        if let Some(Checkpoint { shard, at, replicas, head, puts, .. }) = checkpoint {
+            let head = ShardImage { generation: 1, at, replicas, head };
+            disk.images.insert(
+                shard,
+                Image { head, pairs: puts.into_iter().collect(), ..Image::default() },
+            );
+        }
     }
 
     fn disk(&self) -> MutexGuard<'_, Disk> {
@@ -364,6 +378,11 @@ impl Storage for Drive {
     }
 
     fn checkpoint(&self, checkpoints: Vec<Checkpoint>, done: Stored) {
+        for Checkpoint { shard, head, .. } in &checkpoints {
+            // The head begins with the number of its chunks.
+            let level = level::read(&head[2..]).unwrap().level;
+            assert!(level >= level::FLOOR, "{shard} writes a checkpoint below the floor");
+        }
         if self.disk().plant == Plant::CompactsEarly {
             let compact = |one: &Checkpoint| Record {
                 shard: one.shard,

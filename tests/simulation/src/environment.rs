@@ -8,7 +8,6 @@ use actors::clock;
 use actors::facts::Records;
 use actors::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, Number, Seq};
 use actors::ids::{ShardId, Timestamp, UserId};
-use actors::level::{NEWEST, OLDEST};
 use actors::mailbox::rules::LARGE_GROUP;
 use actors::map::ClusterMap;
 use actors::message::group::Call;
@@ -244,8 +243,8 @@ pub(crate) struct Counts {
     pub(crate) typing: u64,
     /// Weeks for which whole clusters were off.
     pub(crate) weeks_off: u64,
-    /// Shards that have risen to a newer level.
-    pub(crate) risen: u64,
+    /// Nodes that crashed during the rise from an old level.
+    pub(crate) crashed_rises: u64,
     /// Versions of the cluster map, and replicas that were deleted after their shard had moved.
     pub(crate) versions: u64,
     pub(crate) discards: u64,
@@ -289,7 +288,7 @@ impl Counts {
         self.presence += other.presence;
         self.typing += other.typing;
         self.weeks_off += other.weeks_off;
-        self.risen += other.risen;
+        self.crashed_rises += other.crashed_rises;
         self.versions += other.versions;
         self.discards += other.discards;
         self.zones_lost += other.zones_lost;
@@ -320,7 +319,7 @@ impl Counts {
         ];
         let of_users = [self.notices, self.copies, self.presence, self.typing];
         let of_operators =
-            [self.weeks_off, self.risen, self.versions, self.discards, self.zones_lost];
+            [self.weeks_off, self.crashed_rises, self.versions, self.discards, self.zones_lost];
         let of_defects = [
             self.unfit,
             self.sent_away,
@@ -333,20 +332,6 @@ impl Counts {
         ];
         let all = all.iter().chain(&of_clients).chain(&of_users).chain(&of_operators);
         all.chain(&of_defects).all(|count| *count > 0)
-    }
-}
-
-/// Returns whether all nodes begin with an older program, and are upgraded one after the other.
-pub(crate) const fn begins_old(seed: u64) -> bool {
-    mix(seed ^ 0x1E7E1).is_multiple_of(3)
-}
-
-/// Returns the newest level of the first programs. Older ones are the first or the last release.
-const fn first_level(seed: u64) -> u8 {
-    match begins_old(seed) {
-        true if mix(seed ^ 0x01D).is_multiple_of(2) => OLDEST,
-        true => NEWEST - 1,
-        false => NEWEST,
     }
 }
 
@@ -400,8 +385,8 @@ pub(crate) struct Environment {
     pub(crate) defects: Defects,
     /// Time for which the whole cluster was off, in milliseconds.
     pub(crate) off_ms: u64,
-    /// Newest level that the program of each node knows.
-    pub(crate) levels: Vec<u8>,
+    /// Whether the disks began with the data of an old level.
+    pub(crate) is_old: bool,
     pub(crate) counts: Counts,
     /// Last arrival time by client and direction (`true` to the node), so that frames stay in
     /// order.
@@ -444,7 +429,7 @@ impl Environment {
             minority: None,
             defects: Defects::default(),
             off_ms: 0,
-            levels: vec![first_level(seed); nodes],
+            is_old: false,
             counts: Counts::default(),
             sockets: BTreeMap::new(),
         }

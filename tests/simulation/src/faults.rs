@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use actors::facts::Records;
 use actors::ids::{NodeId, ReplicaId, ShardId};
+use actors::level::FLOOR;
 use actors::store::{Incarnations, StoreId};
 use testbase::rng::{SimRng, mix};
 
@@ -228,8 +229,8 @@ impl World {
             let replicas = self.nodes.iter().flatten().filter_map(move |node| node.replica(shard));
             replicas.map(|replica| replica.state().level()).max()
         };
-        // Level 1 counts the time in which the cluster was off.
-        let counts = (0..self.env.shards).all(|shard| levels(ShardId(shard)) >= Some(2));
+        // The oldest level counts the time in which the cluster was off.
+        let counts = (0..self.env.shards).all(|shard| levels(ShardId(shard)) >= Some(FLOOR));
         self.crash_some(&(0..self.nodes.len()).collect::<Vec<_>>());
         if counts && self.env.rng.one_in(2) {
             self.env.off_ms += WEEKS * 7 * 86_400_000;

@@ -4,7 +4,7 @@
 //! Time, network, disks, clients and crashes are simulated. Equal seeds give equal runs.
 //!
 //! A run injects faults of nodes, disks, zones, clocks, links, clients and groups. A third of the
-//! runs begin at an older level, and upgrade their nodes among the faults. Then all faults are
+//! runs begin with the disks of an old level, and crash nodes during the rise. Then all faults are
 //! repaired, and every message must arrive once and in order. More stages follow:
 //!
 //! - If each shard can spare a node, the promises about time are checked with the product's timers.
@@ -40,6 +40,7 @@ mod host;
 mod leaderless;
 mod network;
 mod node;
+mod old_cluster;
 mod operator;
 mod oracle;
 mod overload;

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::old_cluster;
 use actors::clock;
 use actors::cluster::{Class, Inbound as _};
 use actors::codec;
@@ -14,8 +15,6 @@ use actors::ids::{
     BootId, Incarnation, NodeId, ReplicaId, Seq, SessionId, ShardId, Timestamp, UserId,
 };
 use actors::incarnation::rules::{Effect, Note, Rules};
-#[cfg(debug_assertions)]
-use actors::level::pretend as run_program;
 use actors::level::{KnownLevels, NEWEST};
 use actors::mailbox::change::{Change, Outcome};
 use actors::mailbox::rules::Policy;
@@ -82,8 +81,6 @@ impl clock::Clock for NodeClock {
 pub(crate) struct Node {
     pub(crate) index: usize,
     pub(crate) boot: u64,
-    /// Newest level that the node's program knows.
-    pub(crate) program: u8,
     /// Error of the wall clock.
     pub(crate) wall: Clock,
     clock: Arc<NodeClock>,
@@ -114,13 +111,6 @@ pub(crate) fn node_id(index: usize) -> NodeId {
 pub(crate) fn index_of(node: NodeId) -> usize {
     usize::from(node.0) - 1
 }
-
-/// Time for which all nodes must know a level before existing shards rise to it.
-const STEADY: Duration = Duration::from_secs(1);
-
-/// Does nothing: in a release build, all nodes run the same program.
-#[cfg(not(debug_assertions))]
-const fn run_program(_newest: u8) {}
 
 const fn timers(env: &Environment) -> Timers {
     if env.has_product_timers { PRODUCT_TIMERS } else { SHORT_TIMERS }
@@ -159,8 +149,6 @@ fn settings(
 impl Node {
     pub(crate) fn start(index: usize, boot: u64, wall: Clock, env: &mut Environment) -> Self {
         let (me, seed) = (node_id(index), mix(env.seed ^ mix(boot)));
-        let program = env.levels[index];
-        run_program(program);
         let (micros, ms) = (AtomicU64::new(env.now), AtomicU64::new(env.wall(wall).0));
         let clock = Arc::new(NodeClock { start: env.start, micros, wall: ms });
         let router = Router::new(me, BootId(boot), env.shards, std::iter::empty(), clock.clone());
@@ -172,7 +160,7 @@ impl Node {
         let notices = Arc::new(Mutex::new(Vec::new()));
         let told = Arc::clone(&notices);
         let tell = move |notice| told.lock().unwrap_or_else(PoisonError::into_inner).push(notice);
-        let levels = KnownLevels::new(program, []).steady_after(STEADY);
+        let levels = KnownLevels::new(NEWEST, []);
         let (drive, settings) = (
             env.disks[index].clone(),
             settings(env, clock.clone(), levels.clone(), Arc::new(tell)),
@@ -198,7 +186,6 @@ impl Node {
         let mut node = Self {
             index,
             boot,
-            program,
             wall,
             clock,
             router,
@@ -222,7 +209,6 @@ impl Node {
         env.after(tick, Event::Node(index, boot, At::Tick));
         env.after(beat, Event::Node(index, boot, At::Beat));
         node.settle(env);
-        run_program(NEWEST);
         node
     }
 
@@ -291,12 +277,6 @@ impl Node {
 
     /// Handles an event. Most events are messages for actors, which handle them later.
     pub(crate) fn take(&mut self, at: At, env: &mut Environment) {
-        run_program(self.program);
-        self.handle(at, env);
-        run_program(NEWEST);
-    }
-
-    fn handle(&mut self, at: At, env: &mut Environment) {
         self.clock.micros.store(env.now, Ordering::Relaxed);
         self.clock.wall.store(env.wall(self.wall).0, Ordering::Relaxed);
         self.links.set_calm(env.network.is_calm);
@@ -506,6 +486,7 @@ impl Node {
             let (shard, (applied, _)) = (replica.shard(), replica.state().applied());
             let checked = self.checked.insert(shard, applied).unwrap_or(applied);
             if applied != checked {
+                old_cluster::check(replica, env.shards);
                 env.oracle.applied(replica, checked, &env.disks);
                 replica.state().check();
             }

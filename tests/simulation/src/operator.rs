@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use actors::ids::{NodeId, SessionId, UserId};
+use actors::level::NEWEST;
 use actors::map::remote_lookup::Candidate;
 use actors::map::rules::{Request, Situation, plan};
 use actors::map::{self, ClusterMap, Contact};
@@ -10,8 +11,9 @@ use actors::map::{self, ClusterMap, Contact};
 use actors::mutant::Mutant;
 use actors::packet::{LeaderRequest, Question, ShardRequest};
 
-use super::environment::{At, Event, Plant, begins_old};
+use super::environment::{At, Event, Plant};
 use super::node::{index_of, node_id};
+use super::old_cluster::begins_old;
 use super::world::{MS, World};
 use super::zone_outage::{ZONES, zone_of};
 use testbase::rng::mix;
@@ -112,7 +114,7 @@ impl World {
             contact: contact(node_id(index)),
             directory: self.env.incarnations[index].directory.0,
             free_bytes: None,
-            newest_level: map::ZONES_LEVEL,
+            newest_level: NEWEST,
             zone: Some(zone_of(node_id(index))),
         });
         let zones = map.nodes.keys().map(|node| (*node, zone_of(*node))).collect();

@@ -12,11 +12,12 @@ use testbase::rng::mix;
 use super::clients::{Client, Line};
 use super::defects::Defect;
 use super::disk::DiskCopy;
-use super::environment::{At, Clock, Counts, DiskAge, Environment, Event, Plant, begins_old};
+use super::environment::{At, Clock, Counts, DiskAge, Environment, Event, Plant};
 use super::excuses::{Excuse, Excuses};
 use super::faults::{Faults, KINDS};
 use super::group_model::GroupModel;
 use super::node::{Node, node_id};
+use super::old_cluster::{self, begins_old};
 use super::operator::{Changes, MACHINES};
 use super::progress::Outages;
 
@@ -142,9 +143,6 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
     outages.check();
     let mut excuses = world.env.oracle.excuses;
     world.env.oracle.group_model.iter().for_each(|model| excuses.add(model.excuses));
-    if begins_old(scenario.seed) {
-        world.env.counts.risen += u64::from(world.env.shards);
-    }
     world.env.counts.versions += world.env.newest_map().version;
     for disk in &world.env.disks {
         world.env.counts.add(disk.take_counts());
@@ -174,6 +172,9 @@ fn configure(env: &mut Environment, changes: Option<Changes>) {
         env.after(5 * SECOND, Event::EditReplicas);
     } else {
         env.configure(nodes, nodes);
+        if begins_old(env.seed) {
+            old_cluster::fill_disks(env);
+        }
     }
 }
 
@@ -311,6 +312,7 @@ impl World {
         }
         self.env.oracle.note(self.env.now ^ (index as u64) << 48);
         node.take(at, &mut self.env);
+        self.disturb_rise(index);
     }
 
     pub(crate) fn start(&mut self, index: usize) {
@@ -318,10 +320,6 @@ impl World {
             self.env.after(100 * MS, Event::Start(index));
         } else if self.nodes[index].is_none() && self.env.knows(index, index) {
             self.boots += 1;
-            // Some restarts bring the newest program.
-            if self.boots > self.nodes.len() as u64 && mix(self.boots).is_multiple_of(2) {
-                self.env.levels[index] = NEWEST;
-            }
             let wall = self.clocks[index];
             self.nodes[index] = Some(Node::start(index, self.boots, wall, &mut self.env));
         }
@@ -433,11 +431,7 @@ impl World {
         self.reunite();
         self.full.fill(0);
         self.env.network.loss_in_1000 = 0;
-        self.env.levels.fill(NEWEST);
         for index in 0..self.nodes.len() {
-            if self.nodes[index].as_ref().is_some_and(|node| node.program < NEWEST) {
-                self.crash(index);
-            }
             self.start(index);
             if let Some(boot) = self.nodes[index].as_ref().map(|node| node.boot) {
                 self.resume(index, boot);

@@ -81,7 +81,7 @@ async function showRing(registration, device, { conv, since_ms: since = 0 }) {
   const { session } = stored;
   const nodes = session && mayBeRequest(device, conv) ? await inTime(reachNodes(session)) : undefined;
   const { isUnknown, isRequest } = (await checkStrangers(device, nodes, [conv]))(conv);
-  // Nodes below level 3 know no mutes. The call of a muted person still rings.
+  // The nodes may not know of the mute yet. The call of a muted person still rings.
   const isMuted = conv[0] === "g" && isQuiet(storedSettingsOf(device, conv));
   const { title, icon } = await senderOf(device, namesOn(device), conv, { isUnknown });
   const silent = !!stored.isSilenced || isMuted || isUnknown;

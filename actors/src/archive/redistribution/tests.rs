@@ -12,6 +12,7 @@ use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::checkpoint::digest;
 use crate::message::group::Call;
 use crate::message::{Content, Extra, Send};
+use crate::migration;
 use crate::packet::backup::{LogEntry, PinnedCheckpoint};
 use crate::register;
 use crate::shard::state::{Batch, Command, State};
@@ -49,7 +50,7 @@ impl Shards {
         let call = Box::new(Call::Create { title: "Club".into(), members: users("member") });
         let by = users("member").remove(0);
         all.change(club().owner(), Change::Group { by: by.clone(), call, epoch: Epoch(ULID) });
-        if level >= register::LEVEL {
+        if migration::has_directory(level) {
             all.change(by, Change::Directory(directory::Change::Listed(false)));
             all.set_register(0, 7);
         }
@@ -165,6 +166,7 @@ fn a_cluster_with_other_shards_goes_on_like_the_saved_one() {
     for (level, shards) in [(level::NEWEST, 16), (level::NEWEST, 3), (2, 7), (1, 1)] {
         let (dir, mut old) = (tempfile::tempdir().unwrap(), Shards::used(level));
         let mut new = Shards::restore(&old.save(dir.path()), shards);
+        old.0.iter_mut().for_each(|(state, _)| state.rise_to_floor());
         for all in [&mut old, &mut new] {
             all.chat(3);
             all.deliver();
@@ -178,7 +180,7 @@ fn a_cluster_with_other_shards_goes_on_like_the_saved_one() {
             });
             assert_eq!(new, old, "{user} in {shards} shards of level {level}");
         }
-        if level >= register::LEVEL {
+        if migration::has_directory(level) {
             assert_eq!(new.set_register(1, 8), [Outcome::Done], "the register has its version");
         }
     }

@@ -22,18 +22,18 @@ use crate::message::group::LinkHash;
 use crate::message::people::{self, Permitted, Profile};
 use crate::message::sign_in::{PASSKEY_MARK, Refused};
 use crate::message::{Limit, Refusal, privacy};
-use model::{Account, BOTS_MAX, Bot, BotAccess, Bots, Call, LEVEL, Link, Notice, Reservation};
+use model::{Account, BOTS_MAX, Bot, BotAccess, Bots, Call, Link, Notice, Reservation};
 
 requests! {
     /// Gets the data of a bot, or the list of an owner.
-    GetBots {} -> Box<Account>, to User, level LEVEL, |view| {
-        let all = view.since(LEVEL)?.live()?.any()?;
+    GetBots {} -> Box<Account>, to User, |view| {
+        let all = view.live()?.any()?;
         let (bots, name) = (Bots::clone(&all.bots), all.profile_for(&all.owner).name);
         reply(Box::new(Account { bots, name, revocations: all.access.revocations() }))
     };
 
     /// Creates or changes a bot, or changes the list of an owner.
-    ChangeBots { call: Box<Call> } -> (), to User, level LEVEL,
+    ChangeBots { call: Box<Call> } -> (), to User,
         |view| propose(Change::Bots { call, epoch: view.epoch });
 }
 

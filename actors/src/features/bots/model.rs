@@ -6,8 +6,6 @@ use crate::ids::{DeviceId, GroupId, Timestamp, UserId};
 use crate::message::Refusal;
 use crate::message::group::LinkHash;
 
-/// First level with bots.
-pub const LEVEL: u8 = 4;
 /// Maximum number of bots of one owner.
 pub const BOTS_MAX: usize = 20;
 /// Number of hexadecimal digits in the name of a bot's device.

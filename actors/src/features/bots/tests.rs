@@ -3,6 +3,7 @@
 use super::*;
 use crate::features::Policy;
 use crate::ids::{DeviceId, Epoch};
+use crate::level::NEWEST;
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::rules::{Effect, Mailbox};
 use crate::message::access::{Grant, LoginId};
@@ -52,7 +53,7 @@ fn login(mailbox: &Mailbox) -> Grant {
 impl Scene {
     fn new() -> Self {
         let (wall, policy) = (Timestamp(0), Policy::default());
-        let now = Now { level: LEVEL, wall, cautious: wall, policy, large: 2 };
+        let now = Now { level: NEWEST, wall, cautious: wall, policy, large: 2 };
         let [owner, bot] = ["ann", "cron"].map(|name| Mailbox::new(user(name), Epoch(1)));
         let mut scene = Self { owner, bot, now };
         scene.owner(reserve("cron", &[])).unwrap();
@@ -184,7 +185,7 @@ fn a_checkpoint_has_bot_and_owner_and_a_restore_ends_only_the_link() {
     scene.join(1, 7).unwrap();
     scene.bot(change(Call::SetLink(link(2)))).unwrap();
     for mailbox in [&mut scene.owner, &mut scene.bot] {
-        let changes = checkpoint::save(mailbox, &mut CheckpointIndex::default(), LEVEL);
+        let changes = checkpoint::save(mailbox, &mut CheckpointIndex::default(), NEWEST);
         let head: Vec<_> = changes.puts.into_iter().map(|(_, value)| value).collect();
         let loader = Loader::new(mailbox.features.owner.clone(), &head).unwrap();
         assert_eq!(loader.finish(&[]).unwrap().0.features, mailbox.features);

@@ -11,7 +11,8 @@ use crate::features::groups::Watermarks;
 use crate::features::request::{propose, reply, requests};
 use crate::ids::{Kind, Seq, UserId};
 use crate::message::people::{AccountPart, Call, Permitted};
-use crate::message::{Limit, Refusal, privacy};
+use crate::message::{Limit, Refusal};
+use crate::migration;
 use crate::mutant::{Mutant, is_planted};
 use crate::tracked_map::TrackedMap;
 use crate::tracked_queue::TrackedQueue;
@@ -23,17 +24,17 @@ const PAGE: usize = 1_000;
 
 requests! {
     /// Makes `user` a contact, which accepts a message request.
-    AcceptContact { user: UserId } -> (), to User, level privacy::LEVEL,
+    AcceptContact { user: UserId } -> (), to User,
         |_| propose(Change::People(Call::Accept(user)));
 
     /// Lists a page of the contacts after a name, in alphabetical order. Empty after the last one.
-    ListContacts { after: Option<UserId> } -> Vec<UserId>, to User, level privacy::LEVEL,
+    ListContacts { after: Option<UserId> } -> Vec<UserId>, to User,
         |view| reply(view.account()?.contacts(after.as_ref()));
 
     /// Selects the users whose messages to the owner are message requests.
-    SelectStrangers { users: Vec<UserId> } -> Vec<UserId>, to User, level privacy::LEVEL, |view| {
+    SelectStrangers { users: Vec<UserId> } -> Vec<UserId>, to User, |view| {
         let account = view.account()?;
-        let is_stranger = |user: &UserId| view.level >= privacy::LEVEL && !account.is_known(user);
+        let is_stranger = |user: &UserId| !account.is_known(user);
         reply(users.into_iter().filter(is_stranger).collect())
     };
 }
@@ -76,12 +77,12 @@ pub struct Peer {
     pub(crate) standing: Standing,
 }
 
-/// Part of a `Peer` that exists since level 3.
+/// Part of a `Peer` that old heads lack.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Standing {
     /// Whether the other user is a contact. `None` if any message of the owner makes one.
     is_contact: Option<bool>,
-    /// Whether the first message between both users came at level 3 or later.
+    /// Whether the first message between both users came since mailboxes know strangers.
     is_new: bool,
     /// Number of messages from the other user since the last one that was not silent.
     silent_tail: u64,
@@ -93,7 +94,7 @@ impl Peer {
         self.standing.is_contact.unwrap_or(self.sent > Seq(0))
     }
 
-    /// Returns whether the other user is a contact, or has exchanged messages below level 3.
+    /// Returns whether the other user is a contact, or counts as one from older data.
     pub(crate) fn is_known(&self) -> bool {
         self.is_contact() || self.has_messages() && !self.standing.is_new
     }
@@ -154,8 +155,8 @@ impl Peers {
     /// Counts a new message from a user, and returns its sequence number.
     pub(crate) fn count_received(&mut self, from: &UserId, kind: &Kind, level: u8) -> Seq {
         let peer = self.change(from);
-        peer.standing.is_new |= level >= privacy::LEVEL && !peer.has_messages();
-        peer.standing.silent_tail = match level >= privacy::LEVEL && kind.is_silent() {
+        peer.standing.is_new |= migration::knows_strangers(level) && !peer.has_messages();
+        peer.standing.silent_tail = match migration::knows_strangers(level) && kind.is_silent() {
             true => peer.standing.silent_tail.saturating_add(1),
             false => 0,
         };
@@ -168,9 +169,9 @@ impl Peers {
     /// Clients send silent messages by themselves, also in reply to strangers.
     pub(crate) fn count_sent(&mut self, to: &UserId, seq: Seq, kind: &Kind, level: u8) -> bool {
         let peer = self.change(to);
-        peer.standing.is_new |= level >= privacy::LEVEL && !peer.has_messages();
+        peer.standing.is_new |= migration::knows_strangers(level) && !peer.has_messages();
         let was_contact = peer.is_contact();
-        let stays_stranger = !was_contact && level >= privacy::LEVEL && kind.is_silent();
+        let stays_stranger = !was_contact && migration::knows_strangers(level) && kind.is_silent();
         peer.standing.is_contact = stays_stranger.then_some(false);
         peer.sent = peer.sent.max(seq);
         !was_contact && !stays_stranger
@@ -270,7 +271,7 @@ impl Features {
         *user == self.owner || self.peer(user).is_contact()
     }
 
-    /// Returns whether a user is a contact, or has exchanged messages with the owner below level 3.
+    /// Returns whether a user is a contact, or counts as one from older data.
     pub(crate) fn is_known(&self, user: &UserId) -> bool {
         *user == self.owner || self.peer(user).is_known()
     }

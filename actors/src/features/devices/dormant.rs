@@ -13,8 +13,6 @@ use crate::features::{Applied, Events, Feature, Features, Now};
 use crate::ids::DeviceId;
 use crate::lazy_box::Empty;
 
-/// First level that has dormant devices.
-pub(crate) const LEVEL: u8 = 5;
 /// Maximum number of dormant devices per user. All devices of a user can fall silent together.
 const DORMANT_MAX: usize = DEVICES_MAX;
 

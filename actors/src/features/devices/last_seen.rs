@@ -10,7 +10,6 @@
 //! | keeps the time of an idle shard recent | `leader/expiry.rs` |
 //! | updates mailboxes before their term is forgotten | `state/expiry.rs` |
 //!
-//! Below [`LEVEL`], each sign of life of a device is a command.
 
 use std::collections::VecDeque;
 use std::num::NonZeroU64;
@@ -22,8 +21,6 @@ use crate::codec;
 use crate::features::{Features, Now, Part};
 use crate::ids::{DeviceId, Timestamp};
 
-/// First level that stores attachments.
-pub const LEVEL: u8 = 3;
 /// Maximum number of terms that a shard remembers.
 const TERMS_MAX: usize = 24;
 /// Number of recent terms. Mailboxes with an older one get an update, while its time is still known.

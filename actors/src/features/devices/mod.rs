@@ -13,6 +13,7 @@ use crate::features::request::{propose, reply, requests};
 use crate::ids::{DeviceId, NodeId, Number, Timestamp};
 use crate::message::access::{Grant, LoginId};
 use crate::message::{DeviceInfo, Refusal};
+use crate::migration;
 use crate::mutant::{Mutant, is_planted};
 
 /// Maximum number of devices per user.
@@ -20,23 +21,23 @@ pub const DEVICES_MAX: usize = 8;
 
 requests! {
     /// Lists the devices.
-    ListDevices {} -> Vec<DeviceInfo>, to User, level 1;
+    ListDevices {} -> Vec<DeviceInfo>, to User;
 
     /// Lists the dormant devices.
-    ListDormantDevices {} -> Vec<DeviceInfo>, to User, level dormant::LEVEL, |view| {
+    ListDormantDevices {} -> Vec<DeviceInfo>, to User, |view| {
         let all = view.account()?;
         reply(all.dormant.iter().map(|device| all.describe(device)).collect())
     };
 
     /// Lists the connected sockets: gateway node and device.
-    ListSessions {} -> Vec<(NodeId, DeviceId)>, to User, level 1;
+    ListSessions {} -> Vec<(NodeId, DeviceId)>, to User;
 
     /// Registers the device of a new token.
-    LogIn { device: DeviceId, grant: Box<Grant> } -> (), to User, level 1,
+    LogIn { device: DeviceId, grant: Box<Grant> } -> (), to User,
         |view| propose(Change::LogIn { device, epoch: view.epoch, grant });
 
     /// Removes a device and revokes its tokens. The login `by` stays valid on other devices.
-    RemoveDevice { device: DeviceId, by: Option<LoginId> } -> (), to User, level 1,
+    RemoveDevice { device: DeviceId, by: Option<LoginId> } -> (), to User,
         |_| propose(Change::LogOutDevice { device, by });
 }
 
@@ -159,7 +160,9 @@ impl Features {
     pub(super) fn remove_silent_devices(&mut self, now: Now, events: &mut dyn Events) {
         for device in self.devices.remove_if(|device| now.is_over(device.seen, now.policy.expiry)) {
             events.device_gone(device.id.clone());
-            if now.level >= dormant::LEVEL && self.subscription(&device.id).is_some() {
+            if migration::keeps_dormant_devices(now.level)
+                && self.subscription(&device.id).is_some()
+            {
                 self.add_dormant(device);
             } else {
                 self.forget_device(&device.id);

@@ -14,10 +14,11 @@ use std::ops::Bound::{Included, Unbounded};
 use std::sync::OnceLock;
 
 use super::words::fold;
-use super::{AccountSummary, Change, Entry, LEVEL, MailAddress, Matches, Person, Search, Searcher};
+use super::{AccountSummary, Change, Entry, MailAddress, Matches, Person, Search, Searcher};
 use crate::codec::{self, BadBytes};
 use crate::ids::UserId;
 use crate::level;
+use crate::migration;
 
 /// First byte of the keys of all blocks.
 pub const KEY_PREFIX: u8 = b'a';
@@ -133,7 +134,7 @@ impl Index {
         let changed = std::mem::take(&mut self.changed);
         let pair = |start: String| {
             let key = [&[KEY_PREFIX], start.as_bytes()].concat();
-            (key, level::encode(LEVEL, &self.blocks[&start].entries))
+            (key, level::encode(migration::BLOCKS_LEVEL, &self.blocks[&start].entries))
         };
         changed.into_iter().map(pair).collect()
     }

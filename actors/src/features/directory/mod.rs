@@ -12,7 +12,7 @@
 //! | entries of one shard, their search and their stored form | [`Index`] |
 //! | comparison without case and accents | [`Words`] |
 //! | updates by the commands of the shard | `shard/state/directory.rs` |
-//! | entries for accounts from before [`LEVEL`] | `shard/worker/directory.rs` |
+//! | entries for accounts that are older than the directory | `shard/worker/directory.rs` |
 //! | search in all shards | `router/user_list.rs` |
 //! | HTTP API | `src/rest/directory.rs` of the server crate |
 
@@ -29,20 +29,18 @@ use crate::ids::{BadName, Timestamp, UserId};
 pub use index::{Index, KEY_PREFIX};
 pub use words::Words;
 
-/// First level with a directory. Older programs would change mailboxes without their entries.
-pub const LEVEL: u8 = 3;
 /// Maximum length of a mail address in bytes (RFC 5321).
 const MAIL_BYTES_MAX: usize = 254;
 
 requests! {
     /// Searches the accounts of a shard.
-    SearchDirectory { search: Box<Search> } -> Box<Matches>, to Shard, level LEVEL;
+    SearchDirectory { search: Box<Search> } -> Box<Matches>, to Shard;
 
     /// Gets the entry of a user.
-    GetEntry {} -> Box<Entry>, to User, level LEVEL;
+    GetEntry {} -> Box<Entry>, to User;
 
     /// Changes the entry of a user.
-    ChangeEntry { change: Change } -> (), to User, level LEVEL;
+    ChangeEntry { change: Change } -> (), to User;
 }
 
 /// Account in the directory.
@@ -56,7 +54,7 @@ pub struct Entry {
     pub is_listed: bool,
     /// Mail address. Only for operators, and for the user's export.
     pub mail: Option<MailAddress>,
-    /// Creation of the account. `None` if it is erased, or older than [`LEVEL`].
+    /// Creation of the account. `None` if it is erased, or older than the directory.
     pub created_at: Option<Timestamp>,
 }
 

@@ -1,4 +1,4 @@
-//! Gaps: records of the messages that expired before delivery, or left the log. Since level 5.
+//! Gaps: records of the messages that expired before delivery, or left the log.
 //!
 //! # Expired ranges
 //!
@@ -17,7 +17,7 @@
 //! A mailbox records the newest visible message of each conversation that its log has dropped. A
 //! device whose position is before that message has a gap in the conversation.
 //!
-//! From level 6 on, it also records the newest dropped change: a group change, or an erasure that a
+//! It also records the newest dropped change: a group change, or an erasure that a
 //! user has requested. Changes are listed apart from messages, because a new device needs none.
 
 pub mod model;
@@ -27,9 +27,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
-use model::{
-    CHANGES_LEVEL, DroppedEntry, EXPIRED_MAX, LEVEL, Loss, SeqRanges, TRIMMED_KEPT, Trimmed,
-};
+use model::{DroppedEntry, EXPIRED_MAX, Loss, SeqRanges, TRIMMED_KEPT, Trimmed};
 use serde::{Deserialize, Serialize};
 
 use super::request::{reply, requests};
@@ -43,17 +41,17 @@ const SPARE_ROWS: usize = 16;
 
 requests! {
     /// Gets the owner's expired messages in these conversations, in the order of the request.
-    GetExpired { convs: Vec<Conversation> } -> Vec<SeqRanges>, to User, level LEVEL, |view| {
-        let gaps = &view.since(LEVEL)?.account()?.gaps;
+    GetExpired { convs: Vec<Conversation> } -> Vec<SeqRanges>, to User, |view| {
+        let gaps = &view.account()?.gaps;
         reply(convs.iter().map(|conv| gaps.expired(conv)).collect())
     };
 
     /// Lists the conversations with a dropped message after `after`: all, or only `conv`.
     ListTrimmed { after: Number, conv: Option<Conversation> } -> Box<Trimmed>,
-        to User, level LEVEL;
+        to User;
 
     /// Lists the conversations with a dropped erasure or group change after `after`.
-    ListTrimmedChanges { after: Number } -> Box<Trimmed>, to User, level CHANGES_LEVEL;
+    ListTrimmedChanges { after: Number } -> Box<Trimmed>, to User;
 }
 
 /// Gaps that a user's mailbox knows.

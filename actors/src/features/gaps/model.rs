@@ -4,10 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{Conversation, Epoch, Number, Seq};
 
-/// First level that records gaps, and keeps invitations and ended chains.
-pub const LEVEL: u8 = 5;
-/// First level that records dropped erasures and group changes.
-pub(crate) const CHANGES_LEVEL: u8 = 6;
 /// Maximum number of ranges in one list.
 pub const RANGES_MAX: usize = 16;
 /// Maximum number of conversations with expired ranges in a mailbox. Each checkpoint writes them.
@@ -54,7 +50,7 @@ pub(crate) enum Loss {
     Change,
 }
 
-/// Dropped entry: its number, with the highest bit set for a change. Level 5 stores only numbers.
+/// Dropped entry: its number, with the highest bit set for a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DroppedEntry(u64);
 

@@ -23,17 +23,17 @@ pub struct AccessRules {
     /// Users whom an admin has removed since the link was created, the newest last. The link does
     /// not let them in again.
     pub(super) removed: TrackedQueue<UserId>,
-    /// Members who can set timers, pin messages and start calls. Only level 6 stores it.
+    /// Members who can set timers, pin messages and start calls. Old heads lack it.
     #[serde(skip)]
     pub(super) control: Posters,
-    /// Terms of the link. Only level 6 stores them.
+    /// Terms of the link. Old heads lack them.
     #[serde(skip)]
     pub(super) terms: Option<LinkTerms>,
 }
 
 impl AccessRules {
     /// Returns the fields that the encoding leaves out, if one of them is set.
-    pub(crate) fn parts_of_level_6(&self) -> Option<impl Serialize> {
+    pub(crate) fn control_parts(&self) -> Option<impl Serialize> {
         (self.control != Posters::All || self.terms.is_some())
             .then_some((self.control, &self.terms))
     }

@@ -3,9 +3,8 @@
 //! Each receipt of a member carries that member's block list. So the group has the list that
 //! belongs to the progress, and blocking needs no envelope to each group.
 //!
-//! From level 4 on, the receipts of a blocked sender count the other members only. They do not follow
-//! the lowest watermark of the group, so the group keeps the open messages of each such sender. Below
-//! that level, a blocked sender gets no receipts.
+//! The receipts of a blocked sender count the other members only. They do not follow
+//! the lowest watermark of the group, so the group keeps the open messages of each such sender.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +15,10 @@ use crate::ids::{Seq, UserId};
 use crate::message::privacy::BlockList;
 use crate::tracked_map::TrackedMap;
 
-/// First level at which a blocked sender gets receipts.
-pub(crate) const BLOCKED_RECEIPTS_LEVEL: u8 = 4;
-
-/// Block lists of the members who have one. Since level 3.
+/// Block lists of the members who have one.
 pub type Blocks = BTreeMap<UserId, BlockList>;
 
-/// Blocked senders who wait for a receipt. Since level 4.
+/// Blocked senders who wait for a receipt.
 pub(crate) type BlockedSenders = TrackedMap<UserId, OpenMessages>;
 
 /// Messages of a blocked sender that lack a receipt.

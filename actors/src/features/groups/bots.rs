@@ -1,4 +1,4 @@
-//! Bots in a group: members that count for no receipt. Since level 4.
+//! Bots in a group: members that count for no receipt.
 //!
 //! The mailbox of a bot reports itself when it learns of its addition, so commands to a group name
 //! all members alike.

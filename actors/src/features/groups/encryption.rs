@@ -5,9 +5,7 @@
 
 use super::Group;
 use crate::ids::Kind;
-
-/// First level at which groups have the mark.
-pub const ENCRYPTION_LEVEL: u8 = 4;
+use crate::migration;
 
 impl Group {
     /// Returns whether the group has had an encrypted message.
@@ -23,6 +21,7 @@ impl Group {
 
     /// Records the kind of an accepted message. The mark is never removed.
     pub fn record_kind(&mut self, kind: &Kind, level: u8) {
-        self.is_encrypted |= level >= ENCRYPTION_LEVEL && matches!(kind.as_str(), "mls" | ".mls");
+        self.is_encrypted |=
+            migration::marks_encrypted_groups(level) && matches!(kind.as_str(), "mls" | ".mls");
     }
 }

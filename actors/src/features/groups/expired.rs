@@ -1,4 +1,4 @@
-//! Expired messages in a group: the ranges that each member never received. Since level 5.
+//! Expired messages in a group: the ranges that each member never received.
 //!
 //! The ledger has forgotten the senders of such messages. So each sender gets each range, with the
 //! first receipt that passes it. A member reports a range no later than the progress that passes it.

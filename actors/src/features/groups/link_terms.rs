@@ -1,4 +1,4 @@
-//! Link terms: the end of a group's link, and the accounts that it may create. Since level 6.
+//! Link terms: the end of a group's link, and the accounts that it may create.
 //!
 //! A link without terms has no end, and admits only existing accounts.
 

@@ -48,9 +48,7 @@ use crate::features::request::{propose, reply, requests};
 use crate::ids::{GroupId, Seq, ShardId, Timestamp, UserId, shard_of};
 use crate::message::Refusal;
 use crate::message::gaps::SeqRanges;
-use crate::message::group::{
-    Access, CONTROL_LEVEL, Call, Details, Info, LinkHash, LinkState, Progress, Receipts,
-};
+use crate::message::group::{Access, Call, Details, Info, LinkHash, LinkState, Progress, Receipts};
 use crate::message::privacy::BlockList;
 use crate::message::sign_in::Refused;
 use crate::mutant::{Mutant, is_planted};
@@ -58,9 +56,7 @@ use crate::tracked_map::TrackedMap;
 use crate::tracked_queue::TrackedQueue;
 
 pub use self::access::AccessRules;
-pub(crate) use self::blocks::BLOCKED_RECEIPTS_LEVEL;
 pub use self::blocks::Blocks;
-pub use self::encryption::ENCRYPTION_LEVEL;
 pub use self::former_members::FormerMembers;
 pub(crate) use self::receipts::DueReceipt;
 pub use self::receipts::SenderLookup;
@@ -69,25 +65,25 @@ pub(crate) use self::stored_form::Positions;
 
 requests! {
     /// Lists the groups of a user: id, title, and whether the user is an admin.
-    ListGroups {} -> Vec<(GroupId, Box<str>, bool)>, to User, level 1;
+    ListGroups {} -> Vec<(GroupId, Box<str>, bool)>, to User;
 
     /// Applies a command of the user `by`.
-    ChangeGroup { by: UserId, call: Box<Call> } -> (), to Group, level call.level(),
+    ChangeGroup { by: UserId, call: Box<Call> } -> (), to Group,
         |view| propose(Change::Group { by, call, epoch: view.epoch });
 
     /// Gets the description, the members and the settings, for the member `by`.
-    DescribeGroup { by: UserId } -> Details, to Group, level 1, |view| {
+    DescribeGroup { by: UserId } -> Details, to Group, |view| {
         let (id, group) = view.known()?.owner.group().zip(view.group).ok_or(Refusal::NotFound)?;
         let details = Details::new(id, group.info(&by)?.into(), group.access());
         let link_ends_at = group.link_state().and_then(|link| link.expires_at);
         reply(Details { control: group.access.control, link_ends_at, ..details })
     };
 
-    /// Like `DescribeGroup`, without the settings of level 6.
-    GetGroup { by: UserId } -> (GroupId, Box<Info>, Access), to Group, level 1;
+    /// Like `DescribeGroup`, without control and the end of the link.
+    GetGroup { by: UserId } -> (GroupId, Box<Info>, Access), to Group;
 
     /// Gets the receipts of each member, for the member `by`.
-    ListReceipts { by: UserId } -> Vec<Receipts>, to Group, level 1, |view| {
+    ListReceipts { by: UserId } -> Vec<Receipts>, to Group, |view| {
         view.known()?;
         let group = view.group.ok_or(Refusal::NotFound)?;
         let with_start = |(progress, expired): (Progress, SeqRanges)| {
@@ -96,25 +92,22 @@ requests! {
         reply(group.progress_with_expired(&by)?.into_iter().map(with_start).collect())
     };
 
-    /// Like `ListReceipts`, without the start of each membership.
-    GetProgress { by: UserId } -> Vec<(Progress, SeqRanges)>, to Group, level 1;
-
     /// Gets the title and the link. A link ends with the last member.
-    GetGroupLink {} -> Box<(Box<str>, Option<LinkState>)>, to Group, level CONTROL_LEVEL, |view| {
+    GetGroupLink {} -> Box<(Box<str>, Option<LinkState>)>, to Group, |view| {
         view.live()?.any()?;
         let group = view.group.ok_or(Refusal::NotFound)?;
         reply((group.title.clone(), group.link_state().filter(|_| group.size() > 0)).into())
     };
 
     /// Gets the title, if the group's link has this hash.
-    GetGroupTitle { hash: LinkHash } -> Box<str>, to Group, level 3, |view| {
+    GetGroupTitle { hash: LinkHash } -> Box<str>, to Group, |view| {
         view.live()?.any()?;
         let title = view.group.and_then(|group| group.title_by_link(hash));
         reply(title.ok_or(Refused::UnknownLink)?.into())
     };
 
     /// Gets the description, the access and the time of the newest entry, for an operator.
-    InspectGroup {} -> (Info, Access, Timestamp), to Group, level 3;
+    InspectGroup {} -> (Info, Access, Timestamp), to Group;
 }
 
 /// Members, grouped by the shard of their mailbox. Each list is in alphabetical order.
@@ -145,7 +138,7 @@ pub struct Watermarks {
 /// Stored group: title, members, roles and receipts. The actor that admits its messages is
 /// [`GroupActor`](crate::group::GroupActor).
 ///
-/// Digests and heads below level 6 have its encoding. `stored_form` has the later form.
+/// Digests and old heads have its encoding. `stored_form` has the present form.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     title: Box<str>,

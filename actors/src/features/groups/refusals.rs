@@ -10,7 +10,7 @@ use crate::tracked_queue::TrackedQueue;
 const REFUSED_MAX: usize = 512;
 
 /// Hashes of the messages refused because their sender was not a member, and inverted hashes of
-/// those refused because only admins can post. The newest is last, but heads below level 6 and
+/// those refused because only admins can post. The newest is last, but old heads and
 /// digests have it first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Refusals(pub(super) TrackedQueue<u128>);

@@ -8,7 +8,7 @@ use crate::ids::{Timestamp, UserId};
 use crate::message::Refusal;
 use crate::message::group::News;
 
-/// Removed users with the time of their removal, the newest last. Since level 3.
+/// Removed users with the time of their removal, the newest last.
 pub type Removals = VecDeque<(UserId, Timestamp)>;
 
 impl Group {

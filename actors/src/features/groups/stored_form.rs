@@ -1,4 +1,4 @@
-//! Stored form of a group, from level 6 on: two small parts of the head, and a list for each
+//! Stored form of a group: two small parts of the head, and a list for each
 //! collection that grows with the members.
 
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! Ended chains: device chains that a new chain, an undo or the deletion of the account has ended.
 //!
-//! Recipients need them to check the senders of messages that still wait. Since level 5.
+//! Recipients need them to check the senders of messages that still wait.
 
 use std::collections::VecDeque;
 
@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::KeyDirectory;
 use crate::features::{Now, Policy};
 use crate::ids::Timestamp;
-use crate::message::gaps::LEVEL;
 use crate::message::keys::{ENTRIES_MAX, ENTRY_BYTES_MAX};
+use crate::migration;
 
 /// Maximum number of ended chains. The oldest one makes room, because clients follow the hashes
 /// backwards from the present chain.
@@ -54,7 +54,7 @@ impl EndedChains {
 impl KeyDirectory {
     /// Keeps a copy of the present chain, which the caller then replaces or deletes.
     pub(crate) fn end_chain(&mut self, now: Now) {
-        if now.level < LEVEL || self.chain.is_empty() {
+        if !migration::keeps_ended_chains(now.level) || self.chain.is_empty() {
             return;
         }
         let ended = &mut self.ended;

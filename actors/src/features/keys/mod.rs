@@ -22,12 +22,11 @@ use crate::ids::{DeviceId, Timestamp, UserId};
 use crate::lazy_box::Empty;
 use crate::message::Refusal;
 use crate::message::bots::BotAccess;
-use crate::message::gaps;
 use crate::message::keys::{
-    Call, ChainEntry, Chains, ENTRIES_MAX, FORMAT, FORMAT_LEVEL, Formats, LONG_LEVEL, Package,
-    Packages,
+    Call, ChainEntry, Chains, ENTRIES_MAX, FORMAT, Formats, Package, Packages,
 };
-use crate::message::recovery::{LEVEL as SPARES_LEVEL, SPARES_MAX, is_spare};
+use crate::message::recovery::{SPARES_MAX, is_spare};
+use crate::migration;
 use ended::EndedChains;
 use provisional::Provisional;
 use recovery::Recovery;
@@ -45,62 +44,61 @@ pub type TakenPackages = Vec<(DeviceId, Package, Option<Package>)>;
 
 requests! {
     /// Gets the entries of the device chain.
-    GetChain {} -> Vec<Box<str>>, to Keys, level 1,
+    GetChain {} -> Vec<Box<str>>, to Keys,
         |view| reply(view.account()?.keys.chain.clone());
 
     /// Gets the present chain and the ended ones, also of an erased account.
-    GetChains {} -> Chains, to Keys, level gaps::LEVEL, |view| {
-        let keys = &view.since(gaps::LEVEL)?.known()?.keys;
+    GetChains {} -> Chains, to Keys, |view| {
+        let keys = &view.known()?.keys;
         reply(Chains { present: keys.chain.clone(), ended: keys.ended.entries() })
     };
 
     /// Gets the SHA-256 of each key package of a device, in hexadecimal digits.
-    GetDigests { device: DeviceId } -> Vec<String>, to Keys, level gaps::LEVEL,
-        |view| reply(view.since(gaps::LEVEL)?.account()?.keys.digests(&device));
+    GetDigests { device: DeviceId } -> Vec<String>, to Keys,
+        |view| reply(view.account()?.keys.digests(&device));
 
     /// Appends an entry to the device chain.
-    AppendToChain { entry: Box<str> } -> (), to Keys, level 2,
+    AppendToChain { entry: Box<str> } -> (), to Keys,
         |view| change(Call::Append(entry), view);
 
     /// Replaces the key packages of a device, as [`Call::Replace`] describes.
     ReplacePackages { device: DeviceId, single: Vec<Package>, last: Package } -> (),
-        to Keys, level 2, |view| change(Call::Replace { device, single, last }, view);
+        to Keys, |view| change(Call::Replace { device, single, last }, view);
 
     /// Replaces the key packages of a device, and stores a long-lived one.
     ReplaceWithLong { device: DeviceId, single: Vec<Package>, last: Package, long: Package } -> (),
-        to Keys, level LONG_LEVEL,
+        to Keys,
         |view| change(Call::ReplaceWithLong { device, single, last, long }, view);
 
     /// Replaces the key packages of a device, and stores its format.
     ReplaceWithFormat {
         device: DeviceId, single: Vec<Package>, last: Package, long: Option<Package>, format: u8
-    } -> (), to Keys, level FORMAT_LEVEL,
+    } -> (), to Keys,
         |view| change(Call::ReplaceWithFormat { device, single, last, long, format }, view);
 
     /// Gets the formats of the uploads. They are empty for a user without keys.
-    GetFormats {} -> Formats, to Keys, level FORMAT_LEVEL, |view| {
+    GetFormats {} -> Formats, to Keys, |view| {
         let formats = |all: &Features| Some(all.keys.formats_of(&all.owner.user_of_keys()?));
-        reply(view.since(FORMAT_LEVEL)?.features.and_then(formats).unwrap_or_default())
+        reply(view.features.and_then(formats).unwrap_or_default())
     };
 
     /// Gets the number of a device's single-use packages, and whether it has a long-lived one. The
-    /// number is `None` without any packages. Older levels know no long-lived ones.
-    CountPackages { device: DeviceId } -> (Option<usize>, Option<bool>), to Keys, level 1, |view| {
+    /// number is `None` without any packages.
+    CountPackages { device: DeviceId } -> (Option<usize>, bool), to Keys, |view| {
         let keys = &view.account()?.keys;
-        let has_long = (view.level >= LONG_LEVEL).then(|| keys.long(&device).is_some());
-        reply((keys.left(&device), has_long))
+        reply((keys.left(&device), keys.long(&device).is_some()))
     };
 
     /// Takes one package of each device, as [`Call::Take`] describes.
     TakePackages { request: u128, except: Option<DeviceId> } -> TakenPackages,
-        to Keys, level 2, |view| {
+        to Keys, |view| {
         let change = Change::Keys { call: Call::Take { request, except }, epoch: view.epoch };
         propose_then(change, move |view| taken(request, view))
     };
 
     /// Takes packages within the share of the account `by`, as [`Call::TakeShare`] describes.
     TakeShare { request: u128, except: Option<DeviceId>, by: Option<UserId> } -> TakenPackages,
-        to Keys, level 3, |view| {
+        to Keys, |view| {
         let call = Call::TakeShare { request, except: except.clone(), by };
         propose_then(Change::Keys { call, epoch: view.epoch }, move |view| {
             let Features { owner, keys, .. } = view.any()?;
@@ -111,7 +109,7 @@ requests! {
     };
 
     /// Gets the packages that a request has taken.
-    GetTaken { request: u128 } -> TakenPackages, to Keys, level 2,
+    GetTaken { request: u128 } -> TakenPackages, to Keys,
         |view| reply(taken(request, view)?);
 }
 
@@ -122,25 +120,25 @@ pub struct KeyDirectory {
     packages: BTreeMap<DeviceId, PackageStock>,
     /// Packages of the last requests, by their random number.
     taken: VecDeque<(u128, Packages)>,
-    /// Further data of the devices in `packages`. Since level 3. A checkpoint has them in a part of
+    /// Further data of the devices in `packages`. A checkpoint has them in a part of
     /// their own.
     #[serde(skip)]
     pub(crate) extras: BTreeMap<DeviceId, StockExtras>,
-    /// Spare keys and backup. Since level 3, in a further part of a checkpoint.
+    /// Spare keys and backup. In a further part of a checkpoint.
     #[serde(skip)]
     pub(crate) recovery: Recovery,
-    /// Steps of older tokens. Since level 4, in a further part of a checkpoint.
+    /// Steps of older tokens. In a further part of a checkpoint.
     #[serde(skip)]
     pub(crate) provisional: Provisional,
-    /// Formats that the devices in `packages` have named. Since level 4, in a further part.
+    /// Formats that the devices in `packages` have named. In a further part.
     #[serde(skip)]
     pub(crate) formats: BTreeMap<DeviceId, u8>,
-    /// Earlier chains. Since level 5, in a further part.
+    /// Earlier chains. In a further part.
     #[serde(skip)]
     pub(crate) ended: EndedChains,
 }
 
-/// Data of level 3 about the last upload of a device.
+/// Further data about the last upload of a device.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StockExtras {
     /// Long-lived package.
@@ -310,7 +308,7 @@ impl KeyDirectory {
         if !read.follows(newest.map(|newest| &**newest)) || !is_next && read.number != 1 {
             return Err(Refusal::ChainMoved);
         }
-        let knows_spares = now.level >= SPARES_LEVEL;
+        let knows_spares = migration::knows_spare_keys(now.level);
         if !is_next {
             // The user has lost all devices, and begins anew.
             self.end_chain(now);

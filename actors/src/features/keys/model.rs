@@ -9,7 +9,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{DeviceId, UserId};
-use crate::message::{provisional, recovery, standing};
+use crate::message::{provisional, recovery};
 
 /// Maximum size of a chain entry in bytes.
 pub const ENTRY_BYTES_MAX: usize = 1_024;
@@ -19,10 +19,6 @@ pub const ENTRIES_MAX: usize = 256;
 pub const PACKAGE_BYTES_MAX: usize = 4_096;
 /// Maximum number of single-use packages of a device.
 pub const SINGLE_MAX: usize = 32;
-/// First level at which a device can have a long-lived package.
-pub const LONG_LEVEL: u8 = 3;
-/// First level that stores the format of an upload.
-pub const FORMAT_LEVEL: u8 = 4;
 /// Newest format of an upload: the device knows writers. An upload without a format has format 1.
 pub const FORMAT: u8 = 2;
 
@@ -74,7 +70,7 @@ pub enum Call {
         /// Device whose package is not needed, because it is the one that asks.
         except: Option<DeviceId>,
     },
-    /// Replaces the key packages of a device, and stores a long-lived one. Since level 3.
+    /// Replaces the key packages of a device, and stores a long-lived one.
     ReplaceWithLong {
         /// The device.
         device: DeviceId,
@@ -85,7 +81,7 @@ pub enum Call {
         /// Package that is given out beside each other one, in case that one has expired.
         long: Package,
     },
-    /// Like `Take`, but leaves single-use packages to other accounts. Since level 3.
+    /// Like `Take`, but leaves single-use packages to other accounts.
     TakeShare {
         /// Random number. A repeated request uses up no further packages.
         request: u128,
@@ -94,11 +90,11 @@ pub enum Call {
         /// Account whose share counts. `None` for a blocked one, which has no share.
         by: Option<UserId>,
     },
-    /// Changes the spare keys or the backup. Since level 3.
+    /// Changes the spare keys or the backup.
     Recovery(Box<recovery::Call>),
-    /// Changes the provisional keys. Since level 4.
+    /// Changes the provisional keys.
     Provisional(Box<provisional::Call>),
-    /// Like `Replace` or `ReplaceWithLong`, and stores the format of the device. Since level 4.
+    /// Like `Replace` or `ReplaceWithLong`, and stores the format of the device.
     ReplaceWithFormat {
         /// The device.
         device: DeviceId,
@@ -114,19 +110,6 @@ pub enum Call {
 }
 
 impl Call {
-    /// Returns the first level that knows this call.
-    #[must_use]
-    pub const fn level(&self) -> u8 {
-        match self {
-            Self::Append(_) | Self::Replace { .. } | Self::Take { .. } => 2,
-            Self::ReplaceWithLong { .. } => LONG_LEVEL,
-            Self::TakeShare { .. } => 3,
-            Self::Recovery(_) => recovery::LEVEL,
-            Self::Provisional(_) => standing::LEVEL,
-            Self::ReplaceWithFormat { .. } => FORMAT_LEVEL,
-        }
-    }
-
     /// Approximate size in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {

@@ -1,7 +1,7 @@
 //! Provisional keys: the chains and spare keys that an older token has stored or replaced.
 //!
 //! Such a token may be stolen. So its spare keys give no fresh login, and a spare key of the chain
-//! that it has replaced can bring that chain back. Since level 4.
+//! that it has replaced can bring that chain back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::message::Refusal;
 use crate::message::access::Access;
 use crate::message::keys;
 use crate::message::recovery::{self, Spare, is_spare};
-use crate::message::standing::{LEVEL, undo_ends};
+use crate::message::standing::undo_ends;
 
 /// Maximum number of former chains. A full list takes no further one, so a thief cannot displace
 /// the owner's.
@@ -24,13 +24,13 @@ const FORMER_MAX: usize = 4;
 
 requests! {
     /// Gets the present chain, its marks and the former chains, all of one moment.
-    GetProvisional {} -> Box<(recovery::Present, Provisional)>, to Keys, level LEVEL, |view| {
-        let keys = view.since(recovery::LEVEL)?.features.map_or(KeyDirectory::EMPTY, |all| &all.keys);
+    GetProvisional {} -> Box<(recovery::Present, Provisional)>, to Keys, |view| {
+        let keys = view.features.map_or(KeyDirectory::EMPTY, |all| &all.keys);
         reply((keys.present(), keys.provisional.clone()).into())
     };
 
     /// Changes the marks or the former chains.
-    ChangeProvisional { call: Box<Call> } -> (), to Keys, level LEVEL,
+    ChangeProvisional { call: Box<Call> } -> (), to Keys,
         |view| super::change(keys::Call::Provisional(call), view);
 }
 

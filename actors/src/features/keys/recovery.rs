@@ -20,42 +20,41 @@ use crate::lazy_box::Empty;
 use crate::message::Refusal;
 use crate::message::keys::{self, ChainEntry};
 use crate::message::recovery::{
-    Backup, Call, Head, LEVEL, Present, REPLACED_KEPT, Replaced, ReplacedChain, ReplacedHead,
-    Spare, is_spare,
+    Backup, Call, Head, Present, REPLACED_KEPT, Replaced, ReplacedChain, ReplacedHead, Spare,
+    is_spare,
 };
+use crate::migration;
 
 /// Maximum number of replaced heads: two a day, also while the expiry clock lags by a month.
 const HEADS_MAX: usize = 128;
-/// First level that keeps further heads of a day if a spare key loses them.
-const LOST_HEADS_LEVEL: u8 = 4;
 /// Maximum number of replaced chains, of up to 100 KiB each.
 const CHAINS_MAX: usize = 4;
 const DAY_MS: u64 = 86_400_000;
 
 requests! {
     /// Gets chain, spare keys and backup.
-    GetRecovery {} -> Present, to Keys, level LEVEL, |view| reply(directory(view)?.present());
+    GetRecovery {} -> Present, to Keys, |view| reply(directory(view)?.present());
 
     /// Gets the replaced heads and chains.
-    GetReplaced {} -> Replaced, to Keys, level LEVEL,
+    GetReplaced {} -> Replaced, to Keys,
         |view| reply(directory(view)?.replaced().clone());
 
     /// Gets the heads that need a renewal at a time, newest first.
-    ListDueHeads { at: Timestamp } -> Vec<Head>, to Keys, level LEVEL, |view| {
+    ListDueHeads { at: Timestamp } -> Vec<Head>, to Keys, |view| {
         let heads = directory(view)?.heads_to_renew();
         reply(heads.filter(|head| head.renew_at <= at).cloned().collect())
     };
 
     /// Lists a page of the key directories with such heads, and of the users whose closure is final.
     ListDueOwners { at: Timestamp, after: Option<UserId> } -> (Vec<UserId>, bool),
-        to Shard, level LEVEL;
+        to Shard;
 
     /// Changes the spare keys or the backup.
-    ChangeRecovery { call: Box<Call> } -> (), to Keys, level LEVEL,
+    ChangeRecovery { call: Box<Call> } -> (), to Keys,
         |view| super::change(keys::Call::Recovery(call), view);
 }
 
-/// Part of a key directory. Since level 3.
+/// Part of a key directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Recovery {
     pub(super) spares: BTreeMap<DeviceId, Spare>,
@@ -131,7 +130,7 @@ impl Recovery {
         let heads = &mut self.replaced.heads;
         let mut today = heads.iter().filter(|old| old.at.0 / DAY_MS == at.0 / DAY_MS);
         let is_first = !today.any(|old| old.is_last_of_spare == is_last_of_spare);
-        let is_further = is_last_of_spare && level >= LOST_HEADS_LEVEL;
+        let is_further = is_last_of_spare && migration::keeps_lost_heads(level);
         if is_first && heads.len() < HEADS_MAX || is_further && heads.len() < HEADS_MAX / 2 {
             heads.push(ReplacedHead { head: *head, at, is_last_of_spare });
         }
@@ -220,5 +219,5 @@ fn readers(head: &Head) -> BTreeSet<&str> {
 
 /// Returns the key directory, which is empty for a user without one.
 fn directory<'a>(view: &View<'a>) -> Result<&'a KeyDirectory, Failure> {
-    Ok(view.since(LEVEL)?.features.map_or(KeyDirectory::EMPTY, |all| &all.keys))
+    Ok(view.features.map_or(KeyDirectory::EMPTY, |all| &all.keys))
 }

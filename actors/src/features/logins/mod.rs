@@ -11,11 +11,11 @@ use crate::message::access::{Access, Revocation};
 
 requests! {
     /// Gets the logins and revoked tokens. The time of the reply does not tell whether a user exists.
-    GetAccess {} -> Box<Access>, to User, level 1,
+    GetAccess {} -> Box<Access>, to User,
         |view| reply(Access::clone(&view.live()?.any()?.access).into());
 
     /// Revokes tokens, or locks the account. Ends the push subscriptions of the revoked logins.
-    Revoke { revocation: Revocation } -> (), to User, level 1,
+    Revoke { revocation: Revocation } -> (), to User,
         |_| propose(Change::Revoke(revocation));
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A subscription is the JSON text of a browser. Only the sender of notifications reads it.
 //!
-//! From level 6 on, a browser can report *looks*: at each push, its service worker announces all
+//! A browser can report *looks*: at each push, its service worker announces all
 //! unread conversations. The first report is stored with the subscription, so that the leader knows
 //! which browsers need only some of their pushes (`shard/leader/push/backoff.rs`).
 
@@ -14,12 +14,9 @@ use crate::features::request::{propose, reply, requests};
 use crate::ids::{DeviceId, Epoch, Number};
 use crate::message::Refusal;
 
-/// First level at which browsers report their looks.
-pub(crate) const LOOKS_LEVEL: u8 = 6;
-
 requests! {
     /// Replaces the push subscription of a device. `None` ends it.
-    Subscribe { device: DeviceId, subscription: Option<Box<str>> } -> (), to User, level 2, |view| {
+    Subscribe { device: DeviceId, subscription: Option<Box<str>> } -> (), to User, |view| {
         // Browsers repeat this request at each login.
         let stored = view.features.and_then(|all| all.subscription(&device));
         match stored.is_some() && stored == subscription.as_deref() {
@@ -29,12 +26,11 @@ requests! {
     };
 
     /// Ends a push subscription that its push service does not know.
-    EndSubscription { subscription: Box<str> } -> (), to User, level 2,
+    EndSubscription { subscription: Box<str> } -> (), to User,
         |_| propose(Change::EndSubscription(subscription));
 
     /// Reports that a browser has announced the unread messages, up to an entry if that is known.
-    ReportLook { device: DeviceId, upto: Option<(Epoch, Number)> } -> (), to User,
-        level LOOKS_LEVEL;
+    ReportLook { device: DeviceId, upto: Option<(Epoch, Number)> } -> (), to User;
 }
 
 /// Push subscription of each device that has one.

@@ -19,7 +19,7 @@ use crate::codec;
 use crate::features::request::{propose, reply, requests};
 use crate::ids::{Timestamp, UserId};
 use crate::lazy_box::Empty;
-use crate::message::moderation::{Call, LEVEL, OwnerKind, RETENTION, Report, ReportKey, Summary};
+use crate::message::moderation::{Call, OwnerKind, RETENTION, Report, ReportKey, Summary};
 use crate::message::{Limit, Refusal};
 
 /// Maximum number of open reports of a user.
@@ -31,17 +31,17 @@ const ROWS_MAX: usize = 2 * OPEN_MAX;
 
 requests! {
     /// Lists the open reports, the oldest first.
-    ListReports {} -> Vec<Summary>, to Reports, level LEVEL,
+    ListReports {} -> Vec<Summary>, to Reports,
         |view| reply(of(view).open().map(|(summary, _)| summary).collect());
 
     /// Gets an open report.
-    GetReport { key: ReportKey } -> (Summary, Report), to Reports, level LEVEL, |view| {
+    GetReport { key: ReportKey } -> (Summary, Report), to Reports, |view| {
         let found = of(view).open().find(|(summary, _)| summary.key == key);
         reply(found.map(|(summary, report)| (summary, report.clone())).ok_or(Refusal::NotFound)?)
     };
 
     /// Stores or closes a report.
-    ChangeReports { call: Box<Call> } -> (), to Reports, level LEVEL, |view| {
+    ChangeReports { call: Box<Call> } -> (), to Reports, |view| {
         match view.features.and_then(|all| all.reports.result_without_change(&call)) {
             Some(result) => reply(result?),
             None => propose(Change::Report { call, epoch: view.epoch }),
@@ -50,10 +50,10 @@ requests! {
 
     /// Lists a page of the owners of a kind in alphabetical order, and whether more follow.
     ListOwners { kind: OwnerKind, after: Option<UserId>, limit: u16 } -> (Vec<UserId>, bool),
-        to Shard, level LEVEL;
+        to Shard;
 }
 
-/// Reports of one user, the oldest first. Since level 3.
+/// Reports of one user, the oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reports(Vec<Row>);
 

@@ -11,8 +11,6 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{BadName, Cid, Conversation, MessageId, Timestamp, UserId};
 use crate::message::group;
 
-/// First level with reports.
-pub const LEVEL: u8 = 3;
 /// Time after which a report is deleted, open or not.
 pub const RETENTION: Duration = Duration::from_secs(90 * 86_400);
 

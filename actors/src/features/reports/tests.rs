@@ -2,10 +2,11 @@
 
 use super::{BYTES_MAX, OPEN_MAX, ROWS_MAX, Reports};
 use crate::ids::{Cid, Epoch, Timestamp, UserId};
+use crate::level::NEWEST;
 use crate::mailbox::change::Change;
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::rules::{LARGE_GROUP, Mailbox, Now, Policy};
-use crate::message::moderation::{Call, LEVEL, RETENTION, Report, ReportId, ReportKey};
+use crate::message::moderation::{Call, RETENTION, Report, ReportId, ReportKey};
 use crate::message::{Limit, Refusal};
 
 const START: Timestamp = Timestamp(1_000);
@@ -57,16 +58,15 @@ fn closed_reports_displace_no_open_one() {
 #[test]
 fn a_report_survives_a_checkpoint_and_expires_by_the_cautious_clock() {
     let (policy, end) = (Policy::default(), START.after(RETENTION));
-    let now = |wall, cautious| Now { level: LEVEL, wall, cautious, policy, large: LARGE_GROUP };
+    let now = |wall, cautious| Now { level: NEWEST, wall, cautious, policy, large: LARGE_GROUP };
     let empty = Mailbox::new(UserId::parse_owner("r:joe").unwrap(), Epoch(1));
     let change = Change::Report { call: Box::new(create(1, "a")), epoch: Epoch(1) };
-    assert!(!change.is_known_at(LEVEL - 1));
     let mut joe = empty.clone();
     joe.apply(change, 1, now(START, START), &mut Vec::new()).unwrap();
     assert_ne!(checkpoint::digest(&joe), checkpoint::digest(&empty));
 
     let (_, head) =
-        checkpoint::save(&mut joe, &mut CheckpointIndex::default(), LEVEL).puts.remove(0);
+        checkpoint::save(&mut joe, &mut CheckpointIndex::default(), NEWEST).puts.remove(0);
     assert_eq!(Loader::new(empty.features.owner, &[head]).unwrap().finish(&[]).unwrap().0, joe);
 
     joe.expire(now(end, Timestamp(end.0 - 1)), &mut Vec::new());

@@ -34,45 +34,46 @@ use crate::message::people::{
     VisibleProfile,
 };
 use crate::message::{EntryKind, Refusal};
+use crate::migration;
 use privacy::Options;
 
 pub(crate) use mutes::{MentionExceptions, Mutes};
 
 requests! {
     /// Lists the blocked users, in alphabetical order.
-    ListBlocked {} -> Vec<UserId>, to User, level 1, |view| reply(view.account()?.blocked());
+    ListBlocked {} -> Vec<UserId>, to User, |view| reply(view.account()?.blocked());
 
     /// Refuses the messages of `user`, and hides presence and profile from them.
-    Block { user: UserId } -> (), to User, level 1, |_| propose(Change::People(Call::Block(user)));
+    Block { user: UserId } -> (), to User, |_| propose(Change::People(Call::Block(user)));
 
     /// Ends a block.
-    Unblock { user: UserId } -> (), to User, level 1,
+    Unblock { user: UserId } -> (), to User,
         |_| propose(Change::People(Call::Unblock(user)));
 
     /// Gets the privacy settings.
-    GetSettings {} -> (Settings, Options), to User, level 1,
+    GetSettings {} -> (Settings, Options), to User,
         |view| reply(view.account()?.privacy());
 
     /// Chooses the audience of the presence. Replies with all privacy settings.
-    SetLastSeen { users: Permitted } -> (Settings, Options), to User, level 1,
+    SetLastSeen { users: Permitted } -> (Settings, Options), to User,
         |_| propose_then(Change::People(Call::LastSeen(users)), |view| Ok(view.any()?.privacy()));
 
     /// Changes the given privacy settings. Replies with all of them.
-    SetPrivacy { update: privacy::Update } -> (Settings, Options), to User, level privacy::LEVEL,
+    SetPrivacy { update: privacy::Update } -> (Settings, Options), to User,
         |_| propose_then(Change::People(Call::Privacy(update)), |view| Ok(view.any()?.privacy()));
 
     /// Gets the profile, as the user `by` may see it.
-    GetProfile { by: UserId } -> Box<Profile>, to User, level 1,
+    GetProfile { by: UserId } -> Box<Profile>, to User,
         |view| reply(view.account()?.profile_for(&by).into());
 
     /// Changes the given fields of the profile. Replies with all of them.
-    SetProfile { profile: Profile } -> Box<Profile>, to User, level 1, |_| {
+    SetProfile { profile: Profile } -> Box<Profile>, to User, |_| {
         let change = Change::People(Call::Describe(profile));
         propose_then(change, |view| Ok(view.any()?.settings.profile.clone().into()))
     };
 
     /// Stops Web Push about conversations until these times. The time 0 ends a mute.
-    Mute { mutes: Vec<(Conversation, Timestamp)> } -> (), to User, level privacy::LEVEL, |view| {
+    Mute { mutes: Vec<(Conversation, Timestamp)> } -> (), to User, |view| {
         // Pages repeat their mutes at each start.
         match view.features.is_some_and(|all| all.has_mutes(&mutes)) {
             true => reply(()),
@@ -82,7 +83,7 @@ requests! {
 
     /// Like `Mute`. Mentions and replies pass the mutes of `groups`, but not the other given ones.
     MuteExceptMentions { mutes: Vec<(Conversation, Timestamp)>, groups: Vec<GroupId> } -> (),
-        to User, level self::mutes::EXCEPTIONS_LEVEL, |view| {
+        to User, |view| {
         let has = |all: &Features| {
             all.has_mutes(&mutes) && all.settings.mention_exceptions.are(&mutes, &groups)
         };
@@ -93,11 +94,10 @@ requests! {
     };
 
     /// Lists the end of each mute, and whether mentions and replies pass it.
-    ListMutes {} -> Vec<(Conversation, Timestamp, bool)>, to User,
-        level self::mutes::EXCEPTIONS_LEVEL, |view| reply(view.account()?.all_mutes());
+    ListMutes {} -> Vec<(Conversation, Timestamp, bool)>, to User, |view| reply(view.account()?.all_mutes());
 
     /// Checks whether the user `by` can add the owner to a group.
-    MayAdd { by: UserId } -> (), to User, level privacy::LEVEL;
+    MayAdd { by: UserId } -> (), to User;
 }
 
 /// Settings of a mailbox owner. Most owners never change them.
@@ -265,7 +265,8 @@ impl Features {
     /// numbers have no gaps, and because the messages can change the keys of the group.
     pub(crate) fn mutes(&self, what: &EntryKind, level: u8) -> bool {
         let is_blocked = matches!(what, EntryKind::GroupMessage { from, .. } if self.blocks(from));
-        level >= 2 && what.is_silent() || level >= privacy::LEVEL && is_blocked
+        migration::mutes_silent_messages(level) && what.is_silent()
+            || migration::mutes_blocked_users(level) && is_blocked
     }
 
     /// Returns whether the owner has blocked at least one user.

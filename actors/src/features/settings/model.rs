@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{mutes, privacy};
+use super::privacy;
 use crate::ids::{Conversation, GroupId, Timestamp, UserId};
 
 /// Maximum number of users that a user may block.
@@ -30,13 +30,13 @@ pub enum Call {
     LastSeen(Permitted),
     /// Change the given fields of the profile. Empty fields are removed.
     Describe(Profile),
-    /// Change the given privacy settings. Since level 3.
+    /// Change the given privacy settings.
     Privacy(privacy::Update),
-    /// Make a user a contact. Since level 3.
+    /// Make a user a contact.
     Accept(UserId),
-    /// Stop Web Push about conversations until these times. The time 0 ends a mute. Since level 3.
+    /// Stop Web Push about conversations until these times. The time 0 ends a mute.
     Mute(Vec<(Conversation, Timestamp)>),
-    /// Like `Mute`, and choose the mutes that mentions and replies pass. Since level 6.
+    /// Like `Mute`, and choose the mutes that mentions and replies pass.
     MuteExceptMentions {
         /// Ends of the mutes.
         mutes: Vec<(Conversation, Timestamp)>,
@@ -60,16 +60,6 @@ impl Call {
             | Self::LastSeen(_)
             | Self::Privacy(_)
             | Self::Accept(_) => 0,
-        }
-    }
-
-    /// Returns the first level that knows this change.
-    #[must_use]
-    pub const fn level(&self) -> u8 {
-        match self {
-            Self::Block(_) | Self::Unblock(_) | Self::LastSeen(_) | Self::Describe(_) => 1,
-            Self::Privacy(_) | Self::Accept(_) | Self::Mute(_) => privacy::LEVEL,
-            Self::MuteExceptMentions { .. } => mutes::EXCEPTIONS_LEVEL,
         }
     }
 }
@@ -122,7 +112,7 @@ pub enum AccountPart {
     Blocked,
     /// Devices.
     Devices,
-    /// Contacts that the user has accepted. Since level 3.
+    /// Contacts that the user has accepted.
     Contacts,
 }
 

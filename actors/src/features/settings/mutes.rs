@@ -1,4 +1,4 @@
-//! Mutes: conversations about which the owner's browsers get no notifications. Since level 3.
+//! Mutes: conversations about which the owner's browsers get no notifications.
 //!
 //! A browser must show each notification that it gets, so only the sender can leave one out.
 
@@ -10,9 +10,6 @@ use crate::features::Features;
 use crate::ids::{Conversation, GroupId, Timestamp};
 use crate::message::Limit;
 use crate::message::people::MUTES_MAX;
-
-/// First level at which mentions and replies can pass a mute.
-pub(super) const EXCEPTIONS_LEVEL: u8 = 6;
 
 /// End of the mute of each muted conversation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -140,12 +137,10 @@ mod tests {
         mute((1..=MUTES_MAX).map(|number| (conv(number), Timestamp(5))).collect()).unwrap();
         assert_eq!(mute(vec![(conv(0), Timestamp(7))]), Err(Refusal::Limit(Limit::Mutes)));
         mute(vec![(conv(0), Timestamp(9)), (conv(1), Timestamp(0))]).unwrap();
-        assert_eq!(Call::Mute(Vec::new()).level(), 3);
         let club = GroupId::parse("club").unwrap();
         let mutes =
             vec![(conv(3), Timestamp(0)), (Conversation::Group(club.clone()), Timestamp(8))];
         let call = Call::MuteExceptMentions { mutes, groups: vec![club.clone()] };
-        assert_eq!(call.level(), 6);
         mailbox.change_settings(call, &mut Vec::new()).unwrap();
         mailbox.features.record_own_message(MessageId(7), &Kind::parse("text").unwrap(), NEWEST);
 

@@ -5,10 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::model::{Call, Permitted};
 use crate::ids::UserId;
 
-/// First level that knows `Options`, and at which silent messages make no contact.
-pub const LEVEL: u8 = 3;
-
-/// Privacy settings that exist since level 3.
+/// Privacy settings that are stored apart from `Settings`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Options {
     /// Users who can add the user to groups. Blocked users never can. Joining by a link always works.
@@ -43,7 +40,7 @@ pub struct Update {
 }
 
 impl Update {
-    /// Returns the change in the form of the oldest level that has one. `None` if it is empty.
+    /// Returns the change in its simplest form. `None` if it is empty.
     #[must_use]
     pub fn into_call(self) -> Option<Call> {
         match (self.group_add, self.read_receipts) {

@@ -159,7 +159,7 @@ fn a_blocked_sender_is_refused_except_for_retries() {
 #[test]
 fn contacts_without_a_message_are_limited_but_requests_can_be_accepted() {
     let mut bob = Mailbox::new(user("bob"), Epoch(1));
-    bob.features.peers.count_received(&user("ann"), &Kind::parse("text").unwrap(), privacy::LEVEL);
+    bob.features.peers.count_received(&user("ann"), &Kind::parse("text").unwrap(), level::NEWEST);
     let mut accept = |name: &str| bob.change_settings(Call::Accept(user(name)), &mut Vec::new());
     for at in 1..FREE_PEERS_MAX {
         assert_eq!(accept(&format!("u{at}")), Ok(()));
@@ -423,17 +423,15 @@ fn a_group_stores_the_block_lists_of_its_members() {
 }
 
 #[test]
-fn the_options_need_level_3_and_are_stored() {
+fn the_options_are_stored() {
     let mut update = privacy::Update { last_seen: Some(Permitted::Nobody), ..Default::default() };
-    assert!(Change::People(update.into_call().unwrap()).is_known_at(1));
     (update.group_add, update.read_receipts) = (Some(Permitted::Nobody), Some(false));
-    assert!(!Change::People(update.into_call().unwrap()).is_known_at(2));
     let mut bob = Mailbox::new(user("bob"), Epoch(1));
     bob.change_settings(Call::Privacy(update), &mut Vec::new()).unwrap();
     let options = Options { group_add: Permitted::Nobody, hides_reading: true };
     let expected = Answer::Privacy(Settings { last_seen: Permitted::Nobody }, options);
     let stored = Bench::restored(bob).0.features.privacy();
-    assert_eq!(packet::GetSettings::answer(stored, level::NEWEST), expected);
+    assert_eq!(packet::GetSettings::answer(stored), expected);
 }
 
 #[derive(Debug, Clone)]

@@ -20,16 +20,16 @@ use crate::message::Refusal;
 use crate::message::access::{Access, Revocation};
 use crate::message::group::LinkHash;
 use crate::message::sign_in::{
-    Account, Call, Credential, LEVEL, PASSKEY_MARK, Passkey, Refused, Registration, ResetLink,
+    Account, Call, Credential, PASSKEY_MARK, Passkey, Refused, Registration, ResetLink,
 };
-use crate::message::standing;
+use crate::migration;
 use invitation::Invitation;
 use invitation_list::Invitations;
 use passkeys::Passkeys;
 
 requests! {
     /// Gets the credentials. The time of the reply does not tell whether a user exists.
-    GetCredentials {} -> Box<Account>, to User, level LEVEL, |view| {
+    GetCredentials {} -> Box<Account>, to User, |view| {
         let Features { password, sign_in, access, .. } = view.live()?.any()?;
         reply(Box::new(Account {
             password: password.hash().map(Into::into),
@@ -42,22 +42,22 @@ requests! {
     };
 
     /// Lists the invitations of a user or of the operators that are not revoked, the oldest first.
-    ListInvitations {} -> Vec<Invitation>, to Any, level LEVEL,
+    ListInvitations {} -> Vec<Invitation>, to Any,
         |view| reply(view.live()?.any()?.sign_in.invitations.listed().cloned().collect());
 
     /// Gets the invitation with this hash.
-    FindInvitation { hash: LinkHash } -> Invitation, to Any, level LEVEL, |view| {
+    FindInvitation { hash: LinkHash } -> Invitation, to Any, |view| {
         let all = view.live()?.any()?;
         let found = all.sign_in.invitations.listed().find(|one| one.hash == hash);
         reply(found.filter(|_| !all.is_shut()).ok_or(Refused::UnknownLink)?.clone())
     };
 
     /// Changes credentials or links.
-    ChangeSignIn { call: Box<Call> } -> (), to Any, level LEVEL,
+    ChangeSignIn { call: Box<Call> } -> (), to Any,
         |view| propose(Change::SignIn { call, epoch: view.epoch });
 }
 
-/// Part of a mailbox. Since level 3.
+/// Part of a mailbox.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SignIn {
     registration: Option<Registration>,
@@ -171,7 +171,11 @@ impl Features {
     fn permit(&self, call: &Call, now: Now) -> Result<(), Refusal> {
         self.refuse_bot()?;
         match call {
-            Call::Invitation(invitation::Call::Revoke(_)) if now.level >= standing::LEVEL => Ok(()),
+            Call::Invitation(invitation::Call::Revoke(_))
+                if migration::knows_standing(now.level) =>
+            {
+                Ok(())
+            }
             Call::Invitation(invitation::Call::Create(_)) if self.standing.may_not_invite => {
                 Err(Refused::MayNotInvite.into())
             }

@@ -8,9 +8,6 @@ use crate::message::Refusal;
 use crate::message::access::Grant;
 use crate::message::group::LinkHash;
 
-/// First level with passkeys, reset links and invitations.
-pub const LEVEL: u8 = 3;
-
 /// Text in place of the password hash of an account that has only passkeys. A mailbox without any
 /// hash would count as free for a user of an external issuer.
 pub const PASSKEY_MARK: &str = "$passkey$";
@@ -237,10 +234,10 @@ pub enum Refused {
     /// The user belongs to an external issuer, whose locks must stay effective.
     #[error("this user logs in at the token issuer of the cluster and has no password or passkey")]
     UserOfIssuer,
-    /// An operator has taken the right to invite. Since level 4.
+    /// An operator has taken the right to invite.
     #[error("the operator does not let this account invite; ask the operator for an invitation")]
     MayNotInvite,
-    /// The account is a bot. Since level 4.
+    /// The account is a bot.
     #[error(
         "a bot has no password, passkeys, invitations or bots; it gets a new key by a new link from \
          its owner or from `rookery bot link`"

@@ -5,7 +5,7 @@ use super::passkeys::PASSKEYS_MAX;
 use crate::features::password::Password;
 use crate::ids::{Epoch, Timestamp, UserId};
 use crate::lazy_box::Empty;
-use crate::mailbox::change::Change;
+use crate::level::NEWEST;
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::rules::{ISSUER_MARK, LARGE_GROUP, Mailbox, Now, Policy};
 use crate::message::Refusal;
@@ -14,7 +14,7 @@ use crate::message::group::LinkHash;
 use crate::message::invitation::Call::{Advance, Create, Release, Revoke};
 use crate::message::invitation::{Invitation, Stage, Use};
 use crate::message::sign_in::{
-    Attempt, Call, Challenge, Credential, LEVEL, Passkey, Refused, Registration, ResetLink,
+    Attempt, Call, Challenge, Credential, Passkey, Refused, Registration, ResetLink,
 };
 
 const START: Timestamp = Timestamp(1_000);
@@ -27,7 +27,7 @@ fn mailbox() -> Mailbox {
 
 fn apply_at(mailbox: &mut Mailbox, call: Call, wall: Timestamp) -> Result<(), Refusal> {
     let now =
-        Now { level: LEVEL, wall, cautious: wall, policy: Policy::default(), large: LARGE_GROUP };
+        Now { level: NEWEST, wall, cautious: wall, policy: Policy::default(), large: LARGE_GROUP };
     mailbox.features.change_sign_in(call, now, &mut Vec::new())
 }
 
@@ -86,14 +86,13 @@ fn a_late_release_spares_a_renewed_reservation() {
 }
 
 #[test]
-fn a_registration_needs_a_free_name_its_deadline_and_level_3() {
+fn a_registration_needs_a_free_name_and_its_deadline() {
     let registration = Registration { attempt: Attempt(1), invitation: None };
     let call =
         Call::Register { credential: Credential::Password("x".into()), registration, until: START };
     assert_eq!(call.creates_mailbox(false, START), Ok(true));
     assert_eq!(call.creates_mailbox(true, START), Err(Refusal::Taken));
     assert_eq!(call.creates_mailbox(false, END), Err(Refusal::Unavailable));
-    assert!(!Change::SignIn { call: Box::new(call), epoch: Epoch(1) }.is_known_at(2));
 }
 
 #[test]
@@ -157,7 +156,10 @@ fn credentials_that_the_cluster_refuses_are_no_way_to_log_in() {
 fn an_account_belongs_to_its_passkeys_or_to_the_issuer() {
     let mut ann = mailbox();
     apply(&mut ann, add(0, "a")).unwrap();
-    assert_eq!(ann.features.password.change("", ISSUER_MARK.into(), LEVEL), Err(Refusal::Conflict));
+    assert_eq!(
+        ann.features.password.change("", ISSUER_MARK.into(), NEWEST),
+        Err(Refusal::Conflict)
+    );
     let mut foreign = mailbox();
     foreign.features.password = Password::new(ISSUER_MARK.into());
     for call in [add(0, "a"), Call::SetResetLink(Some(LINK)), reset(1)] {
@@ -174,7 +176,7 @@ fn a_checkpoint_keeps_everything_a_restore_the_passkeys_and_an_erasure_nothing()
         apply(&mut ann, call).unwrap();
     }
     let (_, head) =
-        checkpoint::save(&mut ann, &mut CheckpointIndex::default(), LEVEL).puts.remove(0);
+        checkpoint::save(&mut ann, &mut CheckpointIndex::default(), NEWEST).puts.remove(0);
     assert_eq!(
         Loader::new(ann.features.owner.clone(), &[head]).unwrap().finish(&[]).unwrap().0,
         ann
@@ -186,6 +188,6 @@ fn a_checkpoint_keeps_everything_a_restore_the_passkeys_and_an_erasure_nothing()
     ann.renew(Epoch(2), START);
     let left = &ann.features.sign_in;
     assert_eq!((left.passkeys.all().len(), left.reset, left.invitations.weight()), (1, None, 0));
-    ann.erase(LEVEL, &mut Vec::new());
+    ann.erase(NEWEST, &mut Vec::new());
     assert!(ann.features.sign_in.is_unused());
 }

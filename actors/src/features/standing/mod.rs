@@ -15,18 +15,19 @@ use crate::ids::{DeviceId, Timestamp};
 use crate::lazy_box::Empty;
 use crate::message::access::{Access, Grant, Revocation};
 use crate::message::{Refusal, Signal, sign_in};
-use model::{Call, Closure, LEVEL, Standing, undo_ends};
+use crate::migration;
+use model::{Call, Closure, Standing, undo_ends};
 
 /// Maximum number of removed passkeys. An older token can add none, so it cannot displace any.
 const REMOVED_MAX: usize = 64;
 
 requests! {
     /// Gets the standing.
-    GetStanding {} -> Box<Standing>, to User, level LEVEL,
-        |view| reply(Standing::clone(&view.since(LEVEL)?.live()?.any()?.standing).into());
+    GetStanding {} -> Box<Standing>, to User,
+        |view| reply(Standing::clone(&view.live()?.any()?.standing).into());
 
     /// Changes the standing.
-    ChangeStanding { call: Box<Call> } -> (), to User, level LEVEL, |view| {
+    ChangeStanding { call: Box<Call> } -> (), to User, |view| {
         // After any revocation, each login asks for this.
         if matches!(*call, Call::Reopen(_)) && view.any()?.standing.closure.is_none() {
             return reply(());
@@ -35,7 +36,7 @@ requests! {
     };
 
     /// Passes an order to a connected device, and tells it to erase its data.
-    OrderErasure { device: DeviceId, order: Option<Box<Signal>> } -> (), to User, level LEVEL;
+    OrderErasure { device: DeviceId, order: Option<Box<Signal>> } -> (), to User;
 }
 
 impl Empty for Standing {
@@ -87,7 +88,7 @@ impl Features {
 
     /// Counts a new credential after the registration.
     pub(super) fn count_credential(&mut self, now: Now) {
-        if now.level >= LEVEL {
+        if migration::knows_standing(now.level) {
             self.standing.credential_serial = self.standing.credential_serial.wrapping_add(1);
         }
     }

@@ -8,8 +8,6 @@ use crate::ids::{Timestamp, UserId};
 use crate::message::access::{Access, Grant};
 use crate::message::sign_in::{Attempt, Credential, Passkey};
 
-/// First level with a standing.
-pub const LEVEL: u8 = 4;
 /// Time in which the owner can undo a step of an older token.
 const UNDO_WITHIN: Duration = Duration::from_hours(14 * 24);
 /// Environment variable of debug builds: replaces `UNDO_WITHIN` on all nodes, in milliseconds.

@@ -3,6 +3,7 @@
 use super::*;
 use crate::features::keys::provisional;
 use crate::ids::{Epoch, UserId};
+use crate::level::NEWEST;
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::rules::Mailbox;
 use crate::message::access::LoginId;
@@ -26,7 +27,7 @@ fn challenge(value: u128) -> Challenge {
 impl Scene {
     fn new(owner: UserId) -> Self {
         let (wall, policy) = (Timestamp(0), Policy::default());
-        let now = Now { level: LEVEL, wall, cautious: wall, policy, large: 2 };
+        let now = Now { level: NEWEST, wall, cautious: wall, policy, large: 2 };
         Self { mailbox: Mailbox::new(owner, Epoch(1)), now }
     }
 
@@ -103,7 +104,7 @@ impl Scene {
         if self.mailbox.due(self.now.policy).is_some_and(|due| due <= self.now.wall) {
             self.mailbox.expire(self.now, &mut Vec::new());
         }
-        let changes = checkpoint::save(&mut self.mailbox, &mut CheckpointIndex::default(), LEVEL);
+        let changes = checkpoint::save(&mut self.mailbox, &mut CheckpointIndex::default(), NEWEST);
         let head: Vec<_> = changes.puts.into_iter().map(|(_, value)| value).collect();
         let loader = Loader::new(self.mailbox.features.owner.clone(), &head).unwrap();
         assert_eq!(loader.finish(&[]).unwrap().0.features, self.mailbox.features);
@@ -128,7 +129,7 @@ fn only_a_later_login_within_14_days_reopens_an_account() {
     scene.wait_until(34);
     assert_eq!(scene.call(Call::Reopen(scene.login())), Err(Refusal::Gone));
     assert_eq!(scene.mailbox.node_work_due(), Some(Timestamp(0)));
-    scene.mailbox.erase(LEVEL, &mut Vec::new());
+    scene.mailbox.erase(NEWEST, &mut Vec::new());
     assert_eq!(scene.mailbox.features, Scene::account().mailbox.features);
 }
 
@@ -213,7 +214,6 @@ fn a_clock_that_is_ahead_for_a_while_destroys_nothing() {
 #[test]
 fn an_undo_ends_the_present_chain_instead_of_the_former_one() {
     let mut scene = Scene::keys();
-    scene.now.level = crate::message::gaps::LEVEL;
     let (undo, owners) = (scene.undo(".spare-owner"), scene.mailbox.keys().chain().to_vec());
     scene.replace_chain(".spare-thief");
     let thiefs = scene.mailbox.keys().chain().to_vec();

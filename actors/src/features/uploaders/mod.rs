@@ -20,7 +20,7 @@ use crate::features::request::{propose, propose_then, reply, requests};
 use crate::ids::{Timestamp, UserId};
 use crate::lazy_box::Empty;
 use crate::message::Refusal;
-use crate::message::uploaders::{Call, Charge, DELETION_LASTS, FileKey, LEVEL, Request, Uploaders};
+use crate::message::uploaders::{Call, Charge, DELETION_LASTS, FileKey, Request, Uploaders};
 use usage::FileUsage;
 
 /// Maximum number of files in a table. There are 1,024 tables.
@@ -36,26 +36,26 @@ const DATE_STEP: u64 = 86_400_000;
 
 requests! {
     /// Gets the record of a file, as a list of at most one.
-    GetUploaders { file: FileKey } -> Vec<(FileKey, Uploaders)>, to Files, level LEVEL,
-        |view| reply(view.since(LEVEL)?.any()?.uploaders(&Request::File(file)));
+    GetUploaders { file: FileKey } -> Vec<(FileKey, Uploaders)>, to Files,
+        |view| reply(view.any()?.uploaders(&Request::File(file)));
 
     /// Lists the files of a user.
-    ListUploads { user: UserId } -> Vec<(FileKey, Uploaders)>, to Files, level LEVEL,
-        |view| reply(view.since(LEVEL)?.any()?.uploaders(&Request::User(user)));
+    ListUploads { user: UserId } -> Vec<(FileKey, Uploaders)>, to Files,
+        |view| reply(view.any()?.uploaders(&Request::User(user)));
 
     /// Changes the record of a file. Replies like [`GetUploaders`].
     ChangeUploaders { file: FileKey, call: Box<Call> } -> Vec<(FileKey, Uploaders)>,
-        to Files, level LEVEL, |view| {
+        to Files, |view| {
         let change = Change::Uploaders { file, call, epoch: view.epoch };
         propose_then(change, move |view| Ok(view.any()?.uploaders(&Request::File(file))))
     };
 
     /// Gets the total size of a user's files, in bytes.
-    GetFileUsage {} -> u64, to FileUsage, level 4,
+    GetFileUsage {} -> u64, to FileUsage,
         |view| reply(view.any()?.uploaders.usage.total());
 
     /// Changes the total size of a user's files.
-    ChargeFile { charge: Box<Charge> } -> (), to FileUsage, level LEVEL, |view| {
+    ChargeFile { charge: Box<Charge> } -> (), to FileUsage, |view| {
         match view.features.and_then(|all| all.result_of_charge(&charge)) {
             Some(result) => reply(result?),
             None => propose(Change::FileCharge { charge, epoch: view.epoch }),
@@ -63,7 +63,7 @@ requests! {
     };
 }
 
-/// Part of a mailbox. Since level 3.
+/// Part of a mailbox.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct UploaderTable {
     files: BTreeMap<FileKey, Uploaders>,

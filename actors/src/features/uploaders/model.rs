@@ -8,8 +8,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{Timestamp, UserId};
 
-/// First level that stores uploaders.
-pub const LEVEL: u8 = 3;
 /// Time for which an attempt to delete a file can delay its uploads. A bucket cannot compare and
 /// delete in one step.
 pub const DELETION_LASTS: Duration = Duration::from_secs(600);

@@ -1,6 +1,7 @@
 //! Uploader table tests: a deletion begins only for the one certain uploader of a file.
 
 use super::*;
+use crate::level::NEWEST;
 
 const FILE: FileKey = FileKey([1; 20]);
 const NOW: Timestamp = Timestamp(1_000);
@@ -24,7 +25,7 @@ fn deletes(table: &mut UploaderTable, name: &str) -> bool {
 }
 
 fn at(time: Timestamp) -> Now {
-    Now { level: LEVEL, wall: time, cautious: time, policy: Policy::default(), large: 2 }
+    Now { level: NEWEST, wall: time, cautious: time, policy: Policy::default(), large: 2 }
 }
 
 #[test]

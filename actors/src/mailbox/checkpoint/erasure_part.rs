@@ -7,9 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::RunList;
 use crate::features::groups::FormerMembers;
 use crate::ids::{Number, Timestamp};
-use crate::mailbox::rules::Mailbox;
 
-/// Ninth part of a head, since level 2: the runs of erased messages with the absolute number of the
+/// Ninth part of a head: the runs of erased messages with the absolute number of the
 /// first one, the runs of log entries to purge (`PurgeSchedule`), and the former members of a
 /// group.
 #[derive(Default, Serialize, Deserialize)]
@@ -18,13 +17,4 @@ pub(super) struct ErasurePart {
     pub(super) rows: RunList,
     pub(super) to_purge: BTreeMap<Number, Timestamp>,
     pub(super) former: FormerMembers,
-}
-
-impl ErasurePart {
-    /// Returns this part for a mailbox.
-    pub(super) fn of(mailbox: &Mailbox, rows: RunList) -> Self {
-        let to_purge = mailbox.log.purge.runs().clone();
-        let former = mailbox.group.as_ref().map(|group| group.former().clone()).unwrap_or_default();
-        Self { first: mailbox.erasures.first(), rows, to_purge, former }
-    }
 }

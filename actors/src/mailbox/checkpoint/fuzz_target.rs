@@ -1,6 +1,8 @@
 //! Fuzz target for mailbox checkpoints: decodes untrusted bytes, and provides valid ones as seeds.
 
-use super::{CheckpointIndex, Loader, Pair, entries, head_of, save};
+use super::{
+    CheckpointIndex, Loader, Pair, Tail, chunk_key, digested_head, entries, groups, head_of, save,
+};
 use crate::ids::{
     Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Seq, Timestamp, UserId,
 };
@@ -75,7 +77,12 @@ pub(crate) fn seeds() -> Vec<Pair> {
     puts
 }
 
-/// Returns a group in the oldest and in the newest form, and a member with waiting messages.
+/// Returns a head in a form of the oldest level, without the runs of its lists.
+fn oldest_head(mailbox: &Mailbox) -> Vec<u8> {
+    codec::encode(&(digested_head(mailbox), Tail::default(), groups(mailbox)))
+}
+
+/// Returns a group, and a member with waiting messages.
 fn group_seeds(admin: &UserId, epoch: Epoch, now: Now) -> Option<Vec<Pair>> {
     let (club, dan) = (GroupId::parse("club").ok()?, UserId::parse("dan").ok()?);
     let (mut group, mut effects) = (Mailbox::new(UserId::of_group(&club), epoch), Vec::new());
@@ -87,7 +94,8 @@ fn group_seeds(admin: &UserId, epoch: Epoch, now: Now) -> Option<Vec<Pair>> {
     for what in [&created.what].into_iter().chain(&references) {
         member.hear(what, None, now, &mut Vec::new());
     }
-    let forms = [(group.clone(), level::OLDEST), (group, level::NEWEST), (member, level::NEWEST)];
-    let saved = forms.map(|(mut it, level)| save(&mut it, &mut CheckpointIndex::default(), level));
-    Some(saved.into_iter().flat_map(|changes| changes.puts).collect())
+    let oldest = (chunk_key(&group.features.owner, 0), oldest_head(&group));
+    let saved =
+        [group, member].map(|mut it| save(&mut it, &mut CheckpointIndex::default(), level::NEWEST));
+    Some(saved.into_iter().flat_map(|changes| changes.puts).chain([oldest]).collect())
 }

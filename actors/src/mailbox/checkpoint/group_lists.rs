@@ -1,4 +1,4 @@
-//! Group lists: stores each collection of a group as a list. Since level 6.
+//! Group lists: stores each collection of a group as a list.
 
 use super::list_reader::ListReader;
 use super::list_writer::ListWriter;

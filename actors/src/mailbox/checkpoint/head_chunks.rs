@@ -50,7 +50,7 @@ impl HeadChunks {
         let old = std::mem::replace(self, Self::of(&chunks));
         for (at, chunk) in (0..self.count).zip(chunks) {
             let hash = self.hashes.get(usize::from(at));
-            // The first chunk tells the store the level of the data (`layout::level_of`).
+            // A head of one chunk has no hash.
             if at == 0 || hash != old.hashes.get(usize::from(at)) {
                 changes.puts.push((chunk_key(owner, at), chunk.to_vec()));
             }

@@ -4,8 +4,6 @@
 //! takes in each open run before it that is less than twice its size. So a list has few open runs,
 //! and a row is written only a few times before its run is full and sealed. All rows of open runs
 //! are in memory, so a merge reads nothing.
-//!
-//! Below level 3, the head has no rows, and each checkpoint writes a list's only open run again.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -13,7 +11,7 @@ use std::collections::VecDeque;
 use serde::Serialize;
 
 use super::rows::{List, ListHead, ListRuns, OpenRun, Runs};
-use super::{Changes, LISTS_LEVEL, TrackedQueue, log_key, run_key};
+use super::{Changes, TrackedQueue, log_key, run_key};
 use crate::codec;
 use crate::ids::{Number, UserId};
 use crate::mailbox::erasure::PurgeSchedule;
@@ -44,7 +42,6 @@ pub fn set_run_rows(rows: Option<u64>) {
 /// Writer of one checkpoint of one mailbox.
 pub(in crate::mailbox) struct ListWriter<'a> {
     owner: &'a UserId,
-    level: u8,
     stored: &'a mut ListRuns,
     heads: Vec<ListHead>,
     changes: Changes,
@@ -57,8 +54,8 @@ struct EncodedRows {
 }
 
 impl<'a> ListWriter<'a> {
-    pub(super) fn new(owner: &'a UserId, level: u8, stored: &'a mut ListRuns) -> Self {
-        Self { owner, level, stored, heads: Vec::new(), changes: Changes::default() }
+    pub(super) fn new(owner: &'a UserId, stored: &'a mut ListRuns) -> Self {
+        Self { owner, stored, heads: Vec::new(), changes: Changes::default() }
     }
 
     /// Writes the new and the changed entries of the log, and deletes dropped ones.
@@ -181,28 +178,23 @@ impl<'a> ListWriter<'a> {
         while let Some((gone, _)) = runs.sealed.pop_front_if(|(_, last)| *last < first) {
             self.delete(list, gone);
         }
-        let is_incremental = self.level >= LISTS_LEVEL;
         for run in runs.open.extract_if(.., |run| run.rows == 0 || run.end() <= first) {
             self.delete(list, run.first);
         }
-        if is_incremental {
-            let new = self.encode_run(list, &mut from(runs.end().max(first)));
-            let limit = if list == List::Log { HEAD_ENTRY_BYTES } else { HEAD_ROW_BYTES };
-            if new.bytes.len() < limit && !self.is_full(list, new.rows, new.bytes.len()) {
-                return new.bytes;
-            }
-            self.delete_merged(list, &mut runs.open, &new);
+        let new = encode_run(list, &mut from(runs.end().max(first)));
+        let limit = if list == List::Log { HEAD_ENTRY_BYTES } else { HEAD_ROW_BYTES };
+        if new.bytes.len() < limit && !is_full(list, new.rows, new.bytes.len()) {
+            return new.bytes;
         }
+        self.delete_merged(list, &mut runs.open, &new);
         let mut first = runs.end().max(first);
         let mut rest = from(first);
-        while let EncodedRows { rows: rows @ 1.., bytes } = self.encode_run(list, &mut rest) {
+        while let EncodedRows { rows: rows @ 1.., bytes } = encode_run(list, &mut rest) {
             // Rows of peers can grow, and fill a run while an older one is still open.
-            if runs.open.is_empty() && self.is_full(list, rows, bytes.len()) {
+            if runs.open.is_empty() && is_full(list, rows, bytes.len()) {
                 runs.sealed.push_back((first, first + rows - 1));
-            } else if is_incremental {
-                runs.open.push(OpenRun { first, rows, bytes: bytes.len() as u32 });
             } else {
-                runs.open.push(OpenRun::unmeasured(first));
+                runs.open.push(OpenRun { first, rows, bytes: bytes.len() as u32 });
             }
             self.put(list, first, bytes);
             first += rows;
@@ -214,42 +206,11 @@ impl<'a> ListWriter<'a> {
     fn delete_merged(&mut self, list: List, open: &mut Vec<OpenRun>, new: &EncodedRows) {
         let rows = new.rows + open.iter().map(|run| run.rows).sum::<u64>();
         let bytes = new.bytes.len() + open.iter().map(|run| run.bytes as usize).sum::<usize>();
-        let is_full = self.is_full(list, rows, bytes);
+        let fills_run = is_full(list, rows, bytes);
         let mut merged = new.bytes.len();
-        while let Some(run) = open.pop_if(|run| is_full || (run.bytes as usize) < 2 * merged) {
+        while let Some(run) = open.pop_if(|run| fills_run || (run.bytes as usize) < 2 * merged) {
             merged += run.bytes as usize;
             self.delete(list, run.first);
-        }
-    }
-
-    /// Encodes rows until they fill a run.
-    fn encode_run<T: Serialize>(
-        &self,
-        list: List,
-        rows: &mut impl Iterator<Item = (u64, T)>,
-    ) -> EncodedRows {
-        let mut count = 0;
-        let bytes = codec::collect(|bytes| {
-            for (numbers, row) in rows {
-                codec::append(bytes, &row);
-                count += numbers;
-                if self.is_full(list, count, bytes.len()) {
-                    break;
-                }
-            }
-        });
-        EncodedRows { rows: count, bytes }
-    }
-
-    fn is_full(&self, list: List, rows: u64, bytes: usize) -> bool {
-        match list {
-            List::Ledger if self.level >= LISTS_LEVEL => {
-                rows >= RUN_ROWS.get().unwrap_or(LEDGER_RUN_ROWS)
-            }
-            List::Cids if self.level >= LISTS_LEVEL => {
-                rows >= RUN_ROWS.get().unwrap_or(CID_RUN_ROWS)
-            }
-            _ => bytes >= RUN_BYTES,
         }
     }
 
@@ -268,5 +229,28 @@ impl<'a> ListWriter<'a> {
 
     fn delete(&mut self, list: List, first: u64) {
         self.changes.deletes.push(run_key(self.owner, list, first));
+    }
+}
+
+/// Encodes rows until they fill a run.
+fn encode_run<T: Serialize>(list: List, rows: &mut impl Iterator<Item = (u64, T)>) -> EncodedRows {
+    let mut count = 0;
+    let bytes = codec::collect(|bytes| {
+        for (numbers, row) in rows {
+            codec::append(bytes, &row);
+            count += numbers;
+            if is_full(list, count, bytes.len()) {
+                break;
+            }
+        }
+    });
+    EncodedRows { rows: count, bytes }
+}
+
+fn is_full(list: List, rows: u64, bytes: usize) -> bool {
+    match list {
+        List::Ledger => rows >= RUN_ROWS.get().unwrap_or(LEDGER_RUN_ROWS),
+        List::Cids => rows >= RUN_ROWS.get().unwrap_or(CID_RUN_ROWS),
+        _ => bytes >= RUN_BYTES,
     }
 }

@@ -1,21 +1,19 @@
-//! Checkpoint loader: restores a mailbox from its stored runs, including formats of older versions.
+//! Checkpoint loader: restores a mailbox from its stored runs.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::mem::take;
+use std::collections::VecDeque;
 
 use super::head_chunks::HeadChunks;
 use super::list_reader::ListReader;
 use super::rows::{COUNTER_END, List, ListHead, ListRuns, RunList, Runs};
 use super::{
-    CheckpointIndex, ErasurePart, GROUP_LISTS_LEVEL, Groups, Head, Index, LISTS_LEVEL,
-    ReferencePart, Tail, group_lists, paged_lists, run_key, sectioned_head,
+    CheckpointIndex, ErasurePart, Groups, Head, Index, Tail, group_lists, migration, paged_lists,
+    run_key, sectioned_head,
 };
-use crate::codec::{self, BadBytes};
+use crate::codec::BadBytes;
 use crate::directory::AccountSummary;
 use crate::features::Features;
 use crate::features::contacts::Peers;
-use crate::features::settings::UserSettings;
-use crate::ids::{Number, Seq, UserId};
+use crate::ids::{Number, UserId};
 use crate::lazy_box::LazyBox;
 use crate::level::{self, Payload};
 use crate::mailbox::backlog_size::BacklogSize;
@@ -28,8 +26,8 @@ use crate::mailbox::log::Log;
 use crate::mailbox::rules::Mailbox;
 use crate::mailbox::shares::{Shares, UsageHistory, WaitingMessages};
 use crate::mailbox::time_index::TimeIndex;
+use crate::message::Entry;
 use crate::message::people::VisibleProfile;
-use crate::message::{Entry, gaps, privacy};
 
 /// A head with all its trailing parts.
 pub(super) struct FullHead {
@@ -40,100 +38,19 @@ pub(super) struct FullHead {
     /// `None` in the formats that have no conversation index.
     pub(super) index: Option<Index>,
     pub(super) erased: ErasurePart,
-    /// `None` below level 3.
+    /// `None` in the formats whose lists are part of the head.
     pub(super) lists: Option<Vec<ListHead>>,
     /// All features except the contacts.
     pub(super) features: Features,
 }
 
-/// Decodes the part that only the head of a group has, from level 3 on. Returns the other bytes.
-fn read_group_part<'a>(
-    level: u8,
-    groups: &mut Groups,
-    mut bytes: &'a [u8],
-) -> Result<&'a [u8], BadBytes> {
-    if let Some(group) = groups.group.as_mut() {
-        group.restore_removals(codec::take_or_default(&mut bytes)?);
-        group.restore_blocks(codec::take_or_default(&mut bytes)?);
-        if level >= crate::features::groups::ENCRYPTION_LEVEL {
-            group.restore_encryption(codec::take_or_default(&mut bytes)?);
-            group.restore_bots(codec::take_or_default(&mut bytes)?);
-            group.restore_blocked_senders(codec::take_or_default(&mut bytes)?);
-        }
-        if level >= gaps::LEVEL {
-            group.restore_expired(codec::take_or_default(&mut bytes)?);
-        }
-    }
-    Ok(bytes)
-}
-
-/// Decodes a head with its trailing parts. A head without a level can be in one of several formats.
-///
-/// The older of these formats lack one or more of the last parts. In order of age, the newest
-/// first, these are: settings, referred messages, conversation index, groups, the owner's own
-/// message ids, and the size of undelivered entries. Missing parts are empty. Undelivered entries
-/// from before the last change then count as 0 bytes, but their number is still limited.
+/// Decodes a head of any known level.
 pub(super) fn read_head(owner: UserId, bytes: &[u8]) -> Result<FullHead, BadBytes> {
     let Payload { level, bytes } = level::read(bytes)?;
-    if level >= GROUP_LISTS_LEVEL {
-        return sectioned_head::read(owner, level, bytes);
+    match migration::has_sections(level) {
+        true => sectioned_head::read(owner, level, bytes),
+        false => migration::read_head(owner, level, bytes),
     }
-    let (parts, mut rest) = match level {
-        ..2 => (read_level_1(bytes)?, &[][..]),
-        2.. => codec::decode_start(bytes).map(|(parts, rest)| (with_index(parts), rest))?,
-    };
-    let (mut head, tail, mut groups, index, referred, settings) = parts;
-    let mut features = Features { settings, ..Features::new(owner) };
-    (features.password, features.devices) = (take(&mut head.password), take(&mut head.devices));
-    let (mut group_access, mut erased, mut lists): (_, ErasurePart, _) = Default::default();
-    if level >= 2 {
-        ((features.access, group_access, erased), rest) = codec::decode_start(rest)?;
-    }
-    if level >= LISTS_LEVEL {
-        let ((heads, options), parts) =
-            codec::decode_start(read_group_part(level, &mut groups, rest)?)?;
-        (lists, rest) = (Some(heads), parts);
-        if options != privacy::Options::default() {
-            features.settings.options = options;
-        }
-    }
-    features.load(rest)?;
-    if let Some(group) = &mut groups.group {
-        let unknown = BTreeMap::new();
-        let joined = index.as_ref().map_or(&unknown, |index| &index.joined);
-        group.restore(joined, referred.upto, group_access, Seq(head.head.0));
-        group.restore_former(take(&mut erased.former));
-    }
-    Ok(FullHead { level, head, tail, groups, index, erased, lists, features })
-}
-
-/// First six parts of a head, with `I` for the conversation index.
-type FirstParts<I> = (Head, Tail, Groups, I, ReferencePart, LazyBox<UserSettings>);
-
-fn with_index(parts: FirstParts<Index>) -> FirstParts<Option<Index>> {
-    (parts.0, parts.1, parts.2, Some(parts.3), parts.4, parts.5)
-}
-
-fn read_level_1(bytes: &[u8]) -> Result<FirstParts<Option<Index>>, BadBytes> {
-    if let Ok(parts) = codec::decode(bytes) {
-        return Ok(with_index(parts));
-    }
-    let settings = LazyBox::default();
-    if let Ok((head, tail, groups, index, referred)) = codec::decode(bytes) {
-        return Ok((head, tail, groups, Some(index), referred, settings));
-    }
-    let referred = ReferencePart::default();
-    if let Ok((head, tail, groups, index)) = codec::decode(bytes) {
-        return Ok((head, tail, groups, Some(index), referred, settings));
-    }
-    let with_backlog = |(head, backlog)| (head, Tail { backlog, ..Tail::default() });
-    let (head, tail, groups) = codec::decode(bytes).or_else(|_| {
-        let older = codec::decode(bytes)
-            .or_else(|_| codec::decode(bytes).map(with_backlog))
-            .or_else(|_| codec::decode(bytes).map(|head| (head, Tail::default())));
-        older.map(|(head, tail)| (head, tail, Groups::default()))
-    })?;
-    Ok((head, tail, groups, None, referred, settings))
 }
 
 /// Returns whether all counters of a head are below a safe limit, so that counting on cannot
@@ -166,7 +83,7 @@ fn list_runs(whole: &FullHead) -> Result<ListRuns, BadBytes> {
     Ok(stored)
 }
 
-/// Fills the fields of a head that are stored as lists from level 3 on.
+/// Fills the fields of a head that are stored as lists.
 fn read_queues(whole: &mut FullHead, reader: &ListReader<'_>) -> Result<(), BadBytes> {
     let FullHead { level, head, tail, groups, index, features, .. } = &mut *whole;
     head.sealed = reader.queue(List::LogRuns)?;
@@ -181,7 +98,7 @@ fn read_queues(whole: &mut FullHead, reader: &ListReader<'_>) -> Result<(), BadB
     if let Some(gaps) = features.gaps.used() {
         gaps.trimmed = reader.queue(List::Trimmed)?;
     }
-    if *level >= GROUP_LISTS_LEVEL {
+    if migration::has_sections(*level) {
         groups.memberships = Memberships::read(reader)?;
         groups.group.iter_mut().try_for_each(|group| group_lists::read(group, reader))?;
     }
@@ -240,7 +157,7 @@ impl Loader {
     }
 
     /// Leaves the sealed runs of the ledger and of the `cid`s on disk (see `paged_queue`). Has no
-    /// effect on data of levels 1 and 2, which has no summaries of them.
+    /// effect on old data that has no summaries of them.
     #[must_use]
     pub fn partial(self) -> Self {
         Self { is_partial: self.whole.lists.is_some(), ..self }

@@ -72,7 +72,7 @@ pub(super) fn read<T: PagedRow>(
 ) -> Result<PagedQueue<T>, BadBytes> {
     let summaries: Summaries<T> = reader.queue(summaries)?;
     let runs = reader.stored.get(list);
-    // Levels 1 and 2 have no summaries. `rows` refuses a list with unread runs.
+    // The oldest heads have no summaries. `rows` refuses a list with unread runs.
     if summaries.is_empty() {
         let rows = IndexedQueue::restore(first, reader.rows(list, first)?);
         return Ok(PagedQueue::restore(first, summaries, rows));

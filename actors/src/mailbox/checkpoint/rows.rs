@@ -48,9 +48,9 @@ pub(in crate::mailbox) enum List {
     Usage = b'u',
     /// Groups to which others have added the owner.
     Additions = b'g',
-    /// Dropped visible messages. Since level 5.
+    /// Dropped visible messages.
     Trimmed = b'x',
-    /// Changes of the owner's groups and roles. This list and the following ones: since level 6.
+    /// Changes of the owner's groups and roles.
     Memberships = b'm',
     /// Changes of the owner's marks in groups.
     Marks = b'k',
@@ -99,15 +99,15 @@ impl List {
 pub(super) struct OpenRun {
     /// Number of the first row.
     pub(super) first: u64,
-    /// Count of the row numbers that the run covers. Unknown and 0 below level 3.
+    /// Count of the row numbers that the run covers. 0 if unknown.
     pub(super) rows: u64,
-    /// Size in bytes. Unknown and 0 below level 3.
+    /// Size in bytes. 0 if unknown.
     pub(super) bytes: u32,
 }
 
 impl OpenRun {
-    /// Returns a run of level 1 or 2. The next checkpoint replaces it.
-    pub(super) const fn unmeasured(first: u64) -> Self {
+    /// Returns a run of an old head, which stores no sizes. The next checkpoint replaces it.
+    const fn unmeasured(first: u64) -> Self {
         Self { first, rows: 0, bytes: 0 }
     }
 
@@ -178,17 +178,11 @@ impl ListRuns {
     }
 }
 
-/// Runs of a list in a head of level 1 or 2.
+/// Runs of a list in an old head without a `ListHead`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct RunList {
     pub(super) sealed: VecDeque<(u64, u64)>,
     pub(super) open: Option<u64>,
-}
-
-impl From<&Runs> for RunList {
-    fn from(runs: &Runs) -> Self {
-        Self { sealed: runs.sealed.clone(), open: runs.open.first().map(|run| run.first) }
-    }
 }
 
 impl RunList {
@@ -198,7 +192,7 @@ impl RunList {
     }
 }
 
-/// A list in a head, from level 3 on.
+/// A list in a head.
 #[derive(Serialize, Deserialize)]
 pub(super) struct ListHead {
     pub(super) list: List,

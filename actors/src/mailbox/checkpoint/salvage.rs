@@ -30,8 +30,7 @@ pub(crate) fn salvage(owner: &UserId, values: &Values, was_erased: bool, now: No
     if owner.is_user() {
         mailbox.features.access.revoke(Revocation::Lock, now.wall);
     }
-    // Level 1 stores no locks.
-    mailbox.erased = was_erased || owner.group().is_some() || now.level < 2;
+    mailbox.erased = was_erased || owner.group().is_some();
     let puts = save(&mut mailbox, &mut CheckpointIndex::default(), now.level).puts;
     Changes { puts, deletes: values.keys().cloned().collect() }
 }
@@ -49,7 +48,7 @@ fn without_lost_runs(owner: &UserId, values: &Values, now: Now) -> Option<Change
         Some(end)
     });
     let mut filled = Values::new();
-    // Below level 3, the length of an open run is unknown.
+    // The oldest heads do not store the length of an open run.
     for run in loader.stored_runs(List::Log).open.iter().filter(|run| run.rows > 0) {
         let key = run_key(owner, List::Log, run.first);
         if is_lost(&key) {

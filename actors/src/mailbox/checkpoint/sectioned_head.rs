@@ -1,4 +1,4 @@
-//! Head of level 6: its fields are in sections, sorted by how often they change.
+//! Sectioned head: the fields of a mailbox are in sections, sorted by how often they change.
 //!
 //! ```text
 //! first section    header (see `level`) | `Positions` | the lists that a group message changes

@@ -13,7 +13,7 @@ use crate::message::bots::Notice;
 
 impl Mailbox {
     /// Erases the account. Senders of messages that were never fetched are told that these expired.
-    /// From level 2 on, a user of an external issuer stays the owner, and stays erased.
+    /// A user of an external issuer stays the owner, and stays erased.
     pub fn erase(&mut self, level: u8, effects: &mut Vec<Effect>) {
         if self.erased {
             return;

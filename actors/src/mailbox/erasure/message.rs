@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use crate::ids::{Conversation, MessageId, Number, Seq, Timestamp, UserId};
 use crate::mailbox::rules::{Effect, Fanout, Mailbox, Now};
-use crate::message::gaps::CHANGES_LEVEL;
 use crate::message::{Entry, EntryKind, ErasureTarget, Refusal};
+use crate::migration;
 use crate::packet::EnvelopeKind;
 
 /// Maximum difference between the time in a message id and the arrival of a copy. See `history`.
@@ -29,7 +29,9 @@ impl IfMissed {
     /// Returns the envelope that tells another mailbox of the erasure.
     const fn envelope(self, message: ErasureTarget, level: u8) -> EnvelopeKind {
         match self {
-            Self::Nothing if level >= CHANGES_LEVEL => EnvelopeKind::ErasedSilent(message),
+            Self::Nothing if migration::records_dropped_changes(level) => {
+                EnvelopeKind::ErasedSilent(message)
+            }
             _ => EnvelopeKind::Erased(message),
         }
     }
@@ -37,7 +39,9 @@ impl IfMissed {
     /// Returns the entry that tells the members of a group of the erasure.
     fn entry(self, ErasureTarget { conv, mid, seq }: ErasureTarget, level: u8) -> EntryKind {
         match self {
-            Self::Nothing if level >= CHANGES_LEVEL => EntryKind::ErasedSilent { conv, mid, seq },
+            Self::Nothing if migration::records_dropped_changes(level) => {
+                EntryKind::ErasedSilent { conv, mid, seq }
+            }
             _ => EntryKind::Erased { conv, mid, seq },
         }
     }
@@ -154,7 +158,7 @@ impl Mailbox {
     ) {
         let (conv, is_new) = (message.conv.clone(), !self.erasures.contains(message.mid));
         self.erase_copy_silently(message, now, effects);
-        if is_new && now.level >= CHANGES_LEVEL {
+        if is_new && migration::records_dropped_changes(now.level) {
             self.conversations.mark_erasure(conv);
         }
     }

@@ -15,7 +15,7 @@ use crate::message::group::News;
 
 /// Groups that the owner of a mailbox is a member of.
 ///
-/// Digests and heads below level 6 have its encoding. `stored_form` has the later form.
+/// Digests and old heads have its encoding. `stored_form` has the present form.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(in crate::mailbox) struct Memberships {
@@ -119,6 +119,7 @@ impl Memberships {
     }
 
     /// Returns the number of group messages that no device has acknowledged.
+    #[cfg(test)]
     pub(in crate::mailbox) fn undelivered(&self) -> u64 {
         self.all.values().map(Membership::waits).sum()
     }
@@ -268,6 +269,7 @@ impl Membership {
     }
 
     /// Returns the number of undelivered messages.
+    #[cfg(test)]
     pub(super) fn waits(&self) -> u64 {
         let mut before: Option<(Number, Seq)> = None;
         let mut count = 0;

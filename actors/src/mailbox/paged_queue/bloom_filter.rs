@@ -1,6 +1,6 @@
 //! Bloom filter: tells that a run lacks a key, without a read of the run.
 //!
-//! Filters are stored, so the positions of a key's bits are part of the format of level 3.
+//! Filters are stored, so the positions of a key's bits are part of the format.
 
 use serde::{Deserialize, Serialize};
 

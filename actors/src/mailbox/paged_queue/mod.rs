@@ -44,7 +44,7 @@ pub(super) trait PagedRow: Keyed + DeserializeOwned + 'static {
     fn bounds(rows: &[&Self]) -> Self::Bounds;
 }
 
-/// Summary of a sealed run. Stored from level 3 on.
+/// Summary of a sealed run. The oldest heads lack it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Summary<B> {
     /// Number of the first row.
@@ -283,7 +283,7 @@ impl<T: PagedRow> PagedQueue<T> {
     /// last row of each sealed run.
     pub(super) fn summarize(&mut self, sealed: &VecDeque<(u64, u64)>) -> &mut Summaries<T> {
         for &(first, last) in sealed.iter().skip(self.summaries.len()) {
-            // A run that was sealed below level 3 may have lost its first rows.
+            // A run that was sealed without a summary may have lost its first rows.
             let count = last + 1 - first.max(self.first);
             let rows: Vec<&T> = self.recent.from(first).take(count as usize).collect();
             let first_at = rows[0].at();

@@ -212,7 +212,6 @@ fn acknowledgements_and_reads_are_merged() {
     assert_eq!(bench.give(ack(2)), [Output::FlushIn(Duration::from_millis(40))]);
     assert_eq!(bench.give(ack(4)), []);
     assert_eq!(bench.give(ack(3)), []);
-    assert_eq!(bench.give(Input::Seen { device: device("phone") }), []);
     let conv = Conversation::User(user("alice"));
     let read = |seq, on: Option<&str>| Input::Read {
         device: on.map(device),
@@ -228,10 +227,8 @@ fn acknowledgements_and_reads_are_merged() {
     let read = Output::Propose { ticket: NO_TICKET, change };
     assert_eq!(bench.give(Input::FlushDue), [acked(4), read]);
     assert!(bench.send_queue.is_idle());
-    assert_eq!(bench.send_queue.handled(), 8);
+    assert_eq!(bench.send_queue.handled(), 7);
     assert_eq!(bench.give(Input::FlushDue), []);
-    bench.wait_ms(500);
-    assert_eq!(bench.give(Input::Seen { device: device("phone") }), [acked(0)]);
 }
 
 #[test]

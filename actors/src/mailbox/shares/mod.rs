@@ -1,6 +1,6 @@
 //! Shares: counters that limit the storage of an account, and the room of senders in its mailbox.
 //!
-//! All replicas count, from level 3 on. Only leaders compare the counts with their settings
+//! All replicas count. Only leaders compare the counts with their settings
 //! (`shard/leader/quota.rs`), so the outcome of a command depends on no setting.
 //!
 //! # Storage of an account
@@ -41,13 +41,9 @@ use crate::ids::{Conversation, GroupId, Number, UserId};
 use crate::lazy_box::Empty;
 use crate::message::group::News;
 use crate::message::{Entry, EntryKind, Limit};
+use crate::migration;
 use crate::packet::Cost;
 use crate::tracked_queue::TrackedQueue;
-
-/// First level at which mailboxes count shares.
-pub const LEVEL: u8 = 3;
-/// First level at which leaving a group appends a row, instead of rewriting the additions.
-const ENDED_ADDITIONS_LEVEL: u8 = 6;
 
 /// Divisor of a limit for one stranger.
 const ONE_STRANGER: u64 = 8;
@@ -125,7 +121,7 @@ impl Mailbox {
 
     /// Counts a new entry of the log.
     pub(super) fn count_entry(&mut self, entry: &Entry, now: Now) {
-        if now.level < LEVEL {
+        if !migration::counts_shares(now.level) {
             return self.backlog.push(entry.last(), entry.weight());
         }
         match &entry.what {
@@ -146,7 +142,7 @@ impl Mailbox {
 
     /// Adds to the owner's use of storage.
     pub(super) fn charge(&mut self, usage: Usage, now: Now) {
-        if now.level >= LEVEL {
+        if migration::counts_shares(now.level) {
             self.shares.usage.add(usage, now);
         }
     }
@@ -172,7 +168,9 @@ impl Mailbox {
         let mut rows = self.present_additions();
         let count = rows.len();
         rows.retain(|(other, _)| other != group);
-        if level < ENDED_ADDITIONS_LEVEL || self.shares.additions.len() > 2 * rows.len() {
+        if !migration::appends_ended_additions(level)
+            || self.shares.additions.len() > 2 * rows.len()
+        {
             self.shares.additions = rows.into_iter().cloned().collect();
         } else if rows.len() < count {
             self.shares.additions.push_back((group.clone(), self.features.owner.clone()));

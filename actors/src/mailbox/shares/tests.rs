@@ -7,6 +7,7 @@ use super::*;
 use crate::ids::{
     BootId, Cid, DeviceId, Epoch, Kind, MessageId, NodeId, Seq, SessionId, Timestamp,
 };
+use crate::level::NEWEST;
 use crate::mailbox::change::Outcome;
 use crate::mailbox::rules::{LARGE_GROUP, Policy};
 use crate::mailbox::send_queue::{Input, Output, SendQueue};
@@ -26,7 +27,7 @@ fn phone() -> DeviceId {
 
 fn day(day: u64) -> Now {
     let wall = Timestamp(1).after(Duration::from_secs(day * 86_400));
-    Now { level: LEVEL, wall, cautious: wall, policy: Policy::default(), large: LARGE_GROUP }
+    Now { level: NEWEST, wall, cautious: wall, policy: Policy::default(), large: LARGE_GROUP }
 }
 
 fn message(from: &str, number: u64, bytes: usize) -> Send {

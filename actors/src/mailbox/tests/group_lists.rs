@@ -10,17 +10,12 @@ use crate::message::group::{Call, LinkHash, News};
 use crate::message::people;
 use crate::message::privacy::BlockList;
 
-/// Last level whose heads contain memberships and members.
-const OLD_FORM: u8 = 5;
-
 /// A mailbox with its checkpoints.
 #[derive(Clone)]
 struct Stored {
     mailbox: Mailbox,
     index: CheckpointIndex,
     disk: BTreeMap<Vec<u8>, Vec<u8>>,
-    /// Level of the stored form. The rules are always those of the newest level.
-    level: u8,
     clock: Timestamp,
     /// Number of commands so far.
     count: u64,
@@ -35,9 +30,9 @@ fn member(number: u64) -> UserId {
 }
 
 impl Stored {
-    fn new(owner: UserId, level: u8) -> Self {
+    fn new(owner: UserId) -> Self {
         let (mailbox, (index, disk)) = (Mailbox::new(owner, Epoch(1)), Default::default());
-        Self { mailbox, index, disk, level, clock: Timestamp(1_767_225_600_000), count: 0 }
+        Self { mailbox, index, disk, clock: Timestamp(1_767_225_600_000), count: 0 }
     }
 
     fn change<T>(&mut self, change: impl FnOnce(&mut Mailbox, Now, &mut Vec<Effect>) -> T) -> T {
@@ -52,7 +47,7 @@ impl Stored {
 
     /// Writes a checkpoint, and returns its size in bytes.
     fn save(&mut self) -> usize {
-        let changes = checkpoint::save(&mut self.mailbox, &mut self.index, self.level);
+        let changes = checkpoint::save(&mut self.mailbox, &mut self.index, NEWEST);
         let sealed = checkpoint::sealed_to(&self.mailbox);
         checkpoint::evict(&mut self.mailbox, sealed);
         let bytes = changes.puts.iter().map(|(key, value)| key.len() + value.len()).sum();
@@ -85,8 +80,8 @@ impl Stored {
 
 /// Commands to the mailbox of bob.
 impl Stored {
-    fn in_groups(groups: u64, level: u8) -> Self {
-        let mut stored = Self::new(user("bob"), level);
+    fn in_groups(groups: u64) -> Self {
+        let mut stored = Self::new(user("bob"));
         stored.change(|mailbox, now, _| mailbox.ensure_device(&device("phone"), now).unwrap());
         (0..groups).for_each(|number| stored.join(number));
         stored
@@ -142,8 +137,8 @@ impl Stored {
 
 /// Commands to the mailbox of a group, whose admin is ann.
 impl Stored {
-    fn with_members(members: u64, level: u8) -> Self {
-        let mut stored = Self::new(UserId::of_group(&group(0)), level);
+    fn with_members(members: u64) -> Self {
+        let mut stored = Self::new(UserId::of_group(&group(0)));
         let members = (0..members).map(member).collect();
         stored.call(Call::Create { title: "Club".into(), members });
         stored.call(Call::Link(Some(LinkHash([1; 32]))));
@@ -187,7 +182,7 @@ type Collection = (&'static str, u64, fn(u64) -> Stored);
 type Named = (&'static str, fn(&mut Stored));
 
 fn with_waiting(count: u64) -> Stored {
-    let mut stored = Stored::in_groups(2, NEWEST);
+    let mut stored = Stored::in_groups(2);
     (0..count).for_each(|_| stored.hear_in_turns());
     stored
 }
@@ -200,7 +195,7 @@ fn after(mut stored: Stored, count: u64, step: fn(&mut Stored, u64)) -> Stored {
 
 const OF_A_USER: [Collection; 4] = [
     ("waiting messages", 3_000, with_waiting),
-    ("memberships", 50, |size| Stored::in_groups(size, NEWEST)),
+    ("memberships", 50, |size| Stored::in_groups(size)),
     ("blocked users", 100, |size| {
         after(with_waiting(0), size, |it, at| it.change_settings(people::Call::Block(member(at))))
     }),
@@ -228,21 +223,21 @@ const TO_A_USER: [Named; 5] = [
 ];
 
 const OF_A_GROUP: [Collection; 5] = [
-    ("members", 100, |size| Stored::with_members(size, NEWEST)),
+    ("members", 100, |size| Stored::with_members(size)),
     ("removed members", 100, |size| {
-        after(Stored::with_members(9, NEWEST), size, |it, at| it.add_and_remove(member(100 + at)))
+        after(Stored::with_members(9), size, |it, at| it.add_and_remove(member(100 + at)))
     }),
     ("block lists and blocked senders", 20, |size| {
-        after(Stored::with_members(size, NEWEST), size, |it, at| {
+        after(Stored::with_members(size), size, |it, at| {
             it.confirm(member(at), Some(member(at + 1)));
             it.post(&member(at));
         })
     }),
     ("expired ranges", 100, |size| {
-        after(Stored::with_members(size, NEWEST), size, |it, at| it.report_expired(member(at)))
+        after(Stored::with_members(size), size, |it, at| it.report_expired(member(at)))
     }),
     ("refused messages", 50, |size| {
-        after(Stored::with_members(9, NEWEST), size, |it, _| assert!(!it.post(&user("eve"))))
+        after(Stored::with_members(9), size, |it, _| assert!(!it.post(&user("eve"))))
     }),
 ];
 
@@ -296,7 +291,7 @@ fn a_message_for_a_member_with_a_long_backlog_costs_little_more_than_without() {
 #[test]
 fn a_reaction_takes_little_more_space_in_a_mailbox_than_a_text() {
     let [text, reaction] = [false, true].map(|is_silent| {
-        let mut stored = Stored::in_groups(1, NEWEST);
+        let mut stored = Stored::in_groups(1);
         for seq in (2..1_002).map(Seq) {
             let what = EntryKind::referring(group(0), seq, 1, is_silent);
             stored.change(|mailbox, now, out| mailbox.hear(&what, None, now, out));
@@ -325,7 +320,6 @@ fn run(stored: &mut Stored, steps: Vec<Step>, command: fn(&mut Stored, u8, u64))
                     stored.mailbox = loaded;
                 }
             }
-            2 => stored.level = NEWEST,
             _ => {
                 for more in 0..u64::from(times) {
                     command(stored, kind, subject + more * (subject % 3));
@@ -372,11 +366,8 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(40))]
 
     #[test]
-    fn memberships_are_read_as_they_were_in_either_form(
-        level in OLD_FORM..=NEWEST,
-        steps in steps(),
-    ) {
-        let mut stored = Stored::in_groups(3, level);
+    fn memberships_are_read_as_they_were(steps in steps()) {
+        let mut stored = Stored::in_groups(3);
         run(&mut stored, steps, command_to_user);
         stored.change(|mailbox, now, out| mailbox.erase(now.level, out));
         stored.save();
@@ -385,23 +376,16 @@ proptest! {
     }
 
     #[test]
-    fn a_group_is_read_as_it_was_in_either_form(
-        level in OLD_FORM..=NEWEST,
-        members in 1..30_u64,
-        steps in steps(),
-    ) {
-        run(&mut Stored::with_members(members, level), steps, command_to_group);
+    fn a_group_is_read_as_it_was(members in 1..30_u64, steps in steps()) {
+        run(&mut Stored::with_members(members), steps, command_to_group);
     }
 }
 
 #[test]
-fn a_backlog_in_sealed_runs_converts_and_drains() {
+fn a_backlog_in_sealed_runs_drains() {
     let mut stored = with_waiting(12_000);
-    for level in [OLD_FORM, NEWEST] {
-        stored.level = level;
-        stored.save();
-        stored.mailbox = stored.load();
-    }
+    stored.save();
+    stored.mailbox = stored.load();
     for n in (1..=6).map(|step| step * 2_001) {
         stored.acknowledge(n);
         stored.hear_in_turns();
@@ -414,7 +398,7 @@ fn a_backlog_in_sealed_runs_converts_and_drains() {
 #[test]
 fn the_block_list_of_a_former_member_leaves_the_disk() {
     let confirm = |it: &mut Stored, at| it.confirm(member(at), Some(member(100 + at)));
-    let mut stored = after(Stored::with_members(30, NEWEST), 30, confirm);
+    let mut stored = after(Stored::with_members(30), 30, confirm);
     let list = crate::codec::encode(&BlockList::new([&member(107)]));
     let has_list = |stored: &mut Stored| {
         stored.save();
@@ -427,7 +411,7 @@ fn the_block_list_of_a_former_member_leaves_the_disk() {
 
 #[test]
 fn groups_that_a_user_has_left_do_not_count_against_the_limit() {
-    let mut stored = Stored::in_groups(8, NEWEST);
+    let mut stored = Stored::in_groups(8);
     let has_room = |stored: &Stored| stored.mailbox.admit_membership(&user("ann"), 64).is_ok();
     for _ in 0..20 {
         assert!(!has_room(&stored), "a stranger has an eighth of the limit");

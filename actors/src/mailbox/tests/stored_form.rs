@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::level::READABLE;
 use crate::message::ErasureTarget;
 
 const KIB: usize = 1024;
@@ -184,7 +185,7 @@ proptest! {
 
     #[test]
     fn any_changes_saves_and_loads_give_an_equal_mailbox_and_no_stray_key(
-        level in OLDEST..=NEWEST,
+        level in READABLE..=NEWEST,
         steps in prop::collection::vec(step(), 1..50),
     ) {
         let mut stored = Stored::new(level);
@@ -219,9 +220,9 @@ fn expired_text_leaves_the_open_runs_with_the_next_checkpoint() {
 }
 
 /// Returns the mean size of a checkpoint with one new message, after a month with these messages.
-fn bytes_for_a_message(level: u8, messages: u32, peers: u128) -> usize {
+fn bytes_for_a_message(messages: u32, peers: u128) -> usize {
     const SAMPLES: usize = 256;
-    let mut stored = Stored::new(level);
+    let mut stored = Stored::new(NEWEST);
     stored.bench.clock = Timestamp(1_767_225_600_000);
     for _ in 0..100 {
         stored.bench.pass(29 * DAY / 100);
@@ -237,14 +238,14 @@ fn bytes_for_a_message(level: u8, messages: u32, peers: u128) -> usize {
         stored.save()
     });
     let bytes = sizes.sum::<usize>() / SAMPLES;
-    println!("level {level}, {messages} messages, {peers} conversations: {bytes} bytes");
+    println!("{messages} messages, {peers} conversations: {bytes} bytes");
     bytes
 }
 
 #[test]
 fn the_size_of_a_checkpoint_does_not_follow_the_size_of_the_mailbox() {
-    let month = bytes_for_a_message(NEWEST, 300, 10);
-    assert!(month <= 3 * KIB && month * 5 < bytes_for_a_message(2, 300, 10));
-    assert!(bytes_for_a_message(NEWEST, 5_000, 5_000) <= month * 3 / 2);
-    assert!(bytes_for_a_message(NEWEST, 100_000, 10) <= month * 3 / 2);
+    let month = bytes_for_a_message(300, 10);
+    assert!(month <= 3 * KIB);
+    assert!(bytes_for_a_message(5_000, 5_000) <= month * 3 / 2);
+    assert!(bytes_for_a_message(100_000, 10) <= month * 3 / 2);
 }

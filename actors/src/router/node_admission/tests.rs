@@ -8,6 +8,7 @@ use crate::clock::{self, Clock};
 use crate::cluster::{Class, Inbound as _, Outbound, PeerStatus, Refused};
 use crate::facts::{self, Facts, Record, Records};
 use crate::ids::{BootId, Incarnation, NodeId, ShardId, Timestamp};
+use crate::level::FLOOR;
 use crate::packet::Packet;
 
 const A: NodeId = NodeId(1);
@@ -99,6 +100,11 @@ fn disconnect(a: &End, b: &End) {
     b.router.down(a.me);
 }
 
+/// Returns the facts that a node with this number of shards sends.
+fn reported(shards: u64) -> Facts {
+    settings(shards).with(facts::OLDEST_LEVEL, &FLOOR).with(facts::NEWEST_LEVEL, &FLOOR)
+}
+
 #[test]
 fn facts_precede_all_other_packets() {
     let (a, b) = (End::with(A, settings(4)), End::with(B, settings(4)));
@@ -108,7 +114,7 @@ fn facts_precede_all_other_packets() {
     assert!(matches!(a.wire.take()[..], [Packet::Facts(_)]));
     a.router.packets(B, beat.to_vec());
     assert!(!a.router.is_up(B) && a.router.peers()[&B].beat.is_none(), "the packet is dropped");
-    a.router.packets(B, vec![Packet::Facts(settings(4))]);
+    a.router.packets(B, vec![Packet::Facts(reported(4))]);
     a.router.packets(B, beat.to_vec());
     assert!(a.router.is_up(B) && a.router.peers()[&B].beat.is_some());
     assert_eq!(a.router.send(B, Class::Normal, &beat), Ok(()));
@@ -151,7 +157,7 @@ fn a_node_without_facts_is_an_older_program() {
     a.router.packets(B, vec![Packet::Beat(beat)]);
     let problems = a.router.problems();
     assert!(problems[0].1.text.contains("node b runs an older program"), "{problems:?}");
-    a.router.packets(B, vec![Packet::Facts(settings(4))]);
+    a.router.packets(B, vec![Packet::Facts(reported(4))]);
     assert!(a.router.is_up(B) && a.router.problems().is_empty());
 }
 

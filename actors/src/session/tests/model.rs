@@ -6,12 +6,10 @@ use std::sync::Arc;
 use proptest::prelude::{ProptestConfig, any};
 use proptest::proptest;
 
-use super::{SHARDS, accepted, alice, at, entry, id, message, position, user};
+use super::{SHARDS, accepted, alice, at, cids_answered, entry, id, message, position, user};
 use crate::ids::{Cid, Number, ShardId, Timestamp, UserId, shard_of};
 use crate::message::{Accepted, CidUse, Refusal, Send};
-use crate::packet::{
-    Answer, LeaderRequest, Question, ShardEvent, ShardRequest, Start, StreamPosition,
-};
+use crate::packet::{LeaderRequest, Question, ShardEvent, ShardRequest, Start, StreamPosition};
 use crate::session::{Limits, Output, RequestRef, Session};
 
 /// Random number generator with a seed (xorshift).
@@ -200,11 +198,10 @@ impl World {
             }
             ShardRequest::Question { request, question: Question::Reserve { claims, all } } => {
                 let clash = |cid: &CidUse| self.used.iter().any(|used| used.clashes(*cid));
-                let taken = claims.iter().map(|claim| clash(&claim.cid)).collect();
+                let taken: Vec<bool> = claims.iter().map(|claim| clash(&claim.cid)).collect();
                 let few = all && self.dice.below(4) > 0;
-                let all = few.then(|| self.used.iter().map(|used| used.short()).collect());
-                let answer = Ok(Answer::Cids { taken, all });
-                self.tell(ShardEvent::Answer { request, answer });
+                let all: Vec<u32> = self.used.iter().map(|used| used.short()).collect();
+                self.tell(cids_answered(request, &taken, few.then_some(&all[..])));
             }
             ShardRequest::Send { position, send } => {
                 let to = packet.user.clone();

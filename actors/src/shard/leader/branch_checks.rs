@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::pending_replies::PendingReply;
 use super::{Output, RunPurpose, ShardLeader};
-use crate::features::rollback;
 use crate::ids::{Epoch, UserId};
 use crate::mailbox::branch::Branch;
 use crate::mailbox::change::Change;
@@ -74,9 +73,6 @@ impl BranchChecks {
 
 impl ShardLeader {
     /// Proposes the renewal of a mailbox, and attaches the reporting device afterwards.
-    ///
-    /// A lower level gets a command that changes nothing. Its outcome still proves that the entry is
-    /// lost, and that this replica does not merely lag behind a newer leader.
     pub(in crate::shard) fn propose_renewal(
         &mut self,
         replica: &mut Replica,
@@ -84,10 +80,7 @@ impl ShardLeader {
         epoch: Epoch,
         out: &mut Vec<Output>,
     ) {
-        let change = match replica.state().level() {
-            rollback::LEVEL.. => Change::Renew { epoch, is_reported: true },
-            _ => Change::Expire,
-        };
+        let change = Change::Renew { epoch, is_reported: true };
         let user = attach.user.clone();
         self.replies.propose_change(replica, user, change, PendingReply::Renewal(attach), out);
     }

@@ -1,5 +1,4 @@
-//! Leases of client ids: one of a user's several sessions sends without asking first. Since level
-//! 4.
+//! Leases of client ids: one of a user's several sessions sends without asking first.
 //!
 //! Two sessions must not use one `cid` for different messages, so each would ask the mailbox before
 //! each message. People write on one device at a time. So the session that has asked gets a lease,
@@ -15,8 +14,6 @@ use crate::message::CidUse;
 use crate::packet::{CID_LEASE, ShardEvent};
 use crate::shard::state::State;
 
-/// Level from which all nodes know leases.
-const LEVEL: u8 = 4;
 /// Time for which the leader keeps a lease beyond its end, because the holder counts from its
 /// arrival.
 const MARGIN: Duration = Duration::from_secs(60);
@@ -92,13 +89,11 @@ impl ShardLeader {
     /// it.
     pub fn lease_cids(
         &mut self,
-        state: &State,
         user: &UserId,
         session: SessionId,
         generation: u32,
     ) -> Option<ShardEvent> {
-        let is_granted = state.level() >= LEVEL
-            && !self.pending_cids.is_reserved_beside(user, session)
+        let is_granted = !self.pending_cids.is_reserved_beside(user, session)
             && self.cid_leases.grant(user, session);
         let pending = self.pending_cids.of(user).map(CidUse::short);
         is_granted.then(|| ShardEvent::Lease { generation, pending: pending.collect() })

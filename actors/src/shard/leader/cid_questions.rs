@@ -20,7 +20,7 @@ struct CidQuestion {
     user: UserId,
     requester: Requester,
     uses: Vec<CidUse>,
-    /// Claim of each message. `None` from a node below level 3, which reserves no storage.
+    /// Claim of each message. `None` if the question reserves no storage.
     claims: Option<Vec<MessageClaim>>,
     /// Whether the answer also lists all ids in use.
     all: bool,

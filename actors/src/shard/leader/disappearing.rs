@@ -31,8 +31,7 @@ impl DisappearanceTimer {
         wall: Timestamp,
         out: &mut Vec<Output>,
     ) {
-        // Checkpoints of level 1 do not store erasures.
-        if !replica.role().serves || now < self.due || replica.state().level() < 2 {
+        if !replica.role().serves || now < self.due {
             return;
         }
         self.due = now + END_EVERY;

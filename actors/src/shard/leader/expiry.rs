@@ -85,12 +85,10 @@ impl ExpiryTimer {
         }
         self.backlog = due.first().filter(|_| due.len() == MAILBOXES_MAX).cloned();
         let clock = replica.state().now();
-        // From level 2 on, more entries would not make the expiry clock faster.
-        let clock_lags = clock.level < 2 && clock.cautious < clock.wall;
         // With attached devices, every second search of an idle shard causes an entry.
         let is_idle = std::mem::replace(&mut self.searched_at, clock.wall) == clock.wall;
         let needs_time = now >= self.clock_due || is_idle && now < self.attached_until;
-        if due.is_empty() && needs_time || clock_lags {
+        if due.is_empty() && needs_time {
             self.clock_due = now + CLOCK_EVERY;
             let _again_next_time = replica.propose(Command::Policy(policy), Origin::Shard);
         }

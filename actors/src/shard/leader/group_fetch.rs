@@ -17,8 +17,7 @@
 //! Members still get copies in these cases:
 //!
 //! - The entry is a change of the group.
-//! - The message is urgent or an invitation, from level 2 on. Ringing and keeping need the content.
-//! - The message is silent, at the levels 2 to 5. Their references cannot show that.
+//! - The message is urgent or an invitation. Ringing and keeping need the content.
 //! - The retention time of the history is zero.
 //!
 //! # The way of a message

@@ -45,7 +45,7 @@ use std::time::Duration;
 use super::outbox_sender::OutboxSender;
 use super::replica::{Origin, Replica};
 use super::state::{Command, ShardEffect};
-use crate::disk_space::{DiskSpace, Shortage};
+use crate::disk_space::Shortage;
 use crate::ids::{
     Conversation, DeviceId, Epoch, MessageId, Number, SessionId, ShardId, Timestamp, UserId,
     shard_of,
@@ -54,7 +54,7 @@ use crate::mailbox::change::Change;
 use crate::mailbox::rules::{Effect, Policy};
 use crate::mailbox::send_queue;
 use crate::message::people::AccountPart;
-use crate::message::{Entry, Refusal, Resumed};
+use crate::message::{Entry, Limit, Refusal, Resumed};
 use crate::packet::{
     Cost, Envelope, LeaderRequest, PresenceRequest, Requester, ShardEvent, ShardRequest, Start,
 };
@@ -285,13 +285,8 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         let LeaderRequest { user: to, session, ask, .. } = request;
-        let ShardRequest::Send { position, mut send } = ask else { return };
+        let ShardRequest::Send { position, send } = ask else { return };
         let state = replica.state();
-        send.content = send.content.at_level(state.level());
-        if send.content.needs_level_2() && state.level() < 2 {
-            let result = Err(Refusal::Upgrading);
-            return out.push(Output::Tell(session, ShardEvent::Sent { to, position, result }));
-        }
         let Some(mailbox) = state.mailbox(&to) else {
             // The leader itself cannot refuse for good: another node may lead by now and know the
             // user. Only an applied command can.
@@ -310,9 +305,7 @@ impl ShardLeader {
         let admission = if !is_new {
             Ok(())
         } else if !self.shortage.admit(&send, Cost::of_copy(send.content.weight())) {
-            Err(DiskSpace::refusal(state.level()))
-        } else if self.quota.is_reached(mailbox, state.level()) {
-            Err(Refusal::MailboxFull)
+            Err(Limit::DiskSpace.into())
         } else if outbox.bytes_for(writer) >= self.quota.outbox_bytes_max
             || outbox.weight() >= OUTBOX_BYTES_MAX
         {
@@ -320,7 +313,7 @@ impl ShardLeader {
         } else {
             Ok(())
         };
-        let room = is_new.then(|| self.quota.room(mailbox, &send, state.level())).flatten();
+        let room = is_new.then(|| self.quota.room(mailbox, &send)).flatten();
         let admission = admission.map(|()| room);
         out.push(Output::Mailbox(
             to,
@@ -339,8 +332,7 @@ impl ShardLeader {
         let ShardRequest::Attach { device, grant, .. } = &ask.ask else { return };
         let mailbox = replica.state().mailbox(&ask.user);
         let known = mailbox.and_then(|mailbox| mailbox.device(device));
-        let is_recorded = mailbox.is_some_and(|mailbox| mailbox.access().knows(device, grant))
-            || replica.state().level() < 2;
+        let is_recorded = mailbox.is_some_and(|mailbox| mailbox.access().knows(device, grant));
         // A time in the future comes from a clock that was ahead.
         let seen = known.map(|device| replica.state().terms().seen(device));
         let was_seen = seen.is_some_and(|seen| wall.distance(seen) < SEEN_AGAIN_AFTER);
@@ -430,7 +422,7 @@ impl ShardLeader {
                 ShardEffect::Mailbox(user, Effect::DeviceGone(device)) => {
                     let state = replica.state();
                     let is_erased = state.mailbox(&user).is_some_and(|it| it.is_erased());
-                    if is_erased && state.level() >= crate::message::standing::LEVEL {
+                    if is_erased {
                         out.push(Output::EraseDevice(user.clone(), device.clone(), None));
                     }
                     let gone = user::Input::DeviceGone(device);
@@ -502,12 +494,6 @@ impl ShardLeader {
             out.push(Output::Taken(from, applied));
         } else if self.outbox_sender.admit(from, first, count, applied) {
             self.pending_cids.arrived(from, first, &envelopes);
-            let level = envelopes.iter().map(Envelope::level).max().unwrap_or_default();
-            if replica.state().level() < level {
-                // The other shard has risen, so all nodes know the level. If this proposal is lost,
-                // so is the next one.
-                let _before_the_envelopes = replica.propose(Command::level(level), Origin::Shard);
-            }
             let command = Command::Receive { from, first, envelopes };
             if replica.propose(command, Origin::Shard).is_err() {
                 self.outbox_sender.forget_proposed();

@@ -61,8 +61,7 @@ impl PendingCursors {
 }
 
 impl ShardLeader {
-    /// Whether an acknowledgement only moves a cursor. It then causes no receipt, and no sender
-    /// waits for room in the mailbox.
+    /// Whether an acknowledgement only moves a cursor. It then causes no receipt.
     #[must_use]
     pub fn only_moves_cursor(
         &self,
@@ -72,9 +71,7 @@ impl ShardLeader {
         n: Number,
     ) -> bool {
         state.mailbox(user).is_some_and(|mailbox| {
-            mailbox.device(device).is_some_and(|known| known.acked < n)
-                && !mailbox.delivers(n)
-                && !self.quota.is_reached(mailbox, state.level())
+            mailbox.device(device).is_some_and(|known| known.acked < n) && !mailbox.delivers(n)
         })
     }
 }

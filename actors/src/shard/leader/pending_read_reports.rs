@@ -54,7 +54,7 @@ impl ReadReports {
         }
         let reports = reports.iter();
         let change = |(conv, (seq, device)): (&Conversation, &Report)| {
-            Change::read(device.clone(), conv.clone(), *seq).at_level(state.level())
+            Change::read(device.clone(), conv.clone(), *seq)
         };
         reports.map(change).collect()
     }

@@ -53,7 +53,7 @@ pub(super) struct PendingReplies {
 }
 
 impl PendingReplies {
-    /// Proposes a change of a mailbox, in the form of the shard's level.
+    /// Proposes a change of a mailbox.
     pub(super) fn propose_change(
         &mut self,
         replica: &mut Replica,
@@ -62,7 +62,6 @@ impl PendingReplies {
         reply: PendingReply,
         out: &mut Vec<Output>,
     ) {
-        let change = change.at_level(replica.state().level());
         self.propose(replica, Command::Mailbox(user, change), reply, out);
     }
 

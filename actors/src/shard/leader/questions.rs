@@ -33,10 +33,11 @@ type Handled<T> = Result<Option<T>, Failure>;
 
 impl<R: Rule + Wire<Reply: 'static>> Handler<R> for Asked<'_> {
     fn handle(mut self, request: R) {
-        let handled = request.plan(&self.view()).and_then(|plan| match plan {
+        let planned = self.admit_level(R::LEVEL).and_then(|()| request.plan(&self.view()));
+        let handled = planned.and_then(|plan| match plan {
             Plan::Reply(reply) => Ok(Some(reply)),
             Plan::Change(change, reply) => {
-                self.change(change, Box::new(|view| Ok(R::answer(reply(view)?, view.level))))
+                self.change(change, Box::new(|view| Ok(R::answer(reply(view)?))))
             }
         });
         self.finish::<R>(handled);
@@ -52,7 +53,8 @@ macro_rules! handlers {
                 fn run($at: &mut Asked<'_>, $value: packet::$request) -> Handled<Reply> {
                     $body
                 }
-                let handled = run(&mut self, request);
+                let admitted = self.admit_level(packet::$request::LEVEL);
+                let handled = admitted.and_then(|()| run(&mut self, request));
                 self.finish::<packet::$request>(handled);
             }
         }
@@ -84,22 +86,21 @@ handlers! {
         Ok(None)
     };
     ReadInvitations: |at, request| {
-        at.view().since(request.level())?.account()?;
+        at.view().account()?;
         let request = SearchRequest::History(packet::ReadHistory { wanted: request.wanted });
         at.leader.search(at.replica, at.user.clone(), at.requester, request, at.out);
         Ok(None)
     };
     ListTrimmed: |at, request| {
-        at.view().since(request.level())?.account()?;
+        at.view().account()?;
         Ok(Some(at.mailbox()?.trimmed(request.after, request.conv.as_ref()).into()))
     };
     ListTrimmedChanges: |at, request| {
-        at.view().since(request.level())?.account()?;
+        at.view().account()?;
         Ok(Some(at.mailbox()?.trimmed_changes(request.after).into()))
     };
     EraseMessage: |at, request| {
         at.view().known()?;
-        at.view().since(request.level())?;
         at.erase_message(request.by, request.mid);
         Ok(None)
     };
@@ -130,12 +131,11 @@ handlers! {
         at.tell_worker(Output::Signal(at.user.clone(), at.requester, request.signal))
     };
     OrderErasure: |at, request| {
-        at.view().since(request.level())?;
         at.out.push(Output::EraseDevice(at.user.clone(), request.device, request.order));
         Ok(Some(()))
     };
     ReportLook: |at, request| {
-        at.view().since(request.level())?.account()?;
+        at.view().account()?;
         let packet::ReportLook { device, upto } = request;
         let mailbox = at.replica.state().mailbox(&at.user).ok_or(Failure::Unknown)?;
         if mailbox.subscription(&device).is_none() {
@@ -149,13 +149,12 @@ handlers! {
     };
     ListUsers: |at, request| Ok(Some(at.state().user_page(request.after.as_ref(), request.limit)));
     ListMailboxes: |at, request| {
-        at.view().since(request.level())?;
         Ok(Some(at.state().mailbox_page(request.after.as_ref(), request.limit)))
     };
     GetMark: |at, request| Ok(Some(at.mailbox()?.mark(request.n)));
     ListOwners: |at, it| Ok(Some(at.state().owner_page(it.kind, it.after.as_ref(), it.limit)));
     ListDueOwners: |at, request| {
-        Ok(Some(at.state().due_owners(request.at, request.after.as_ref())?))
+        Ok(Some(at.state().due_owners(request.at, request.after.as_ref())))
     };
     SearchDirectory: |at, request| Ok(Some(at.state().search_directory(&request.search)?.into()));
     GetEntry: |at, _| {
@@ -168,17 +167,19 @@ handlers! {
         }
         _ => at.change(Change::Directory(request.change), Box::new(|_| Ok(Answer::Done))),
     };
-    ChangeMap: |at, request| at.command(request.level(), Command::Map(request.map));
+    ChangeMap: |at, request| {
+        at.command(Command::Map(request.map));
+        Ok(None)
+    };
     GetRegister: |at, request| {
-        at.view().since(register::LEVEL)?;
         Ok(Some(at.state().head.registers.get(&request.key)))
     };
     SetRegister: |at, request| {
-        at.view().since(register::LEVEL)?;
         if request.write.weight() > register::BYTES_MAX {
             return Err(Refusal::MailboxFull.into());
         }
-        at.command(request.level(), Command::SetRegister(request.write))
+        at.command(Command::SetRegister(request.write));
+        Ok(None)
     };
     // The shard worker answers these before they get here: it has sessions, disk and actors.
     ListSessions: |_, _| Err(Refusal::Unavailable.into());
@@ -196,7 +197,7 @@ impl Asked<'_> {
     }
 
     fn view(&self) -> View<'_> {
-        Mailbox::view(self.mailbox().ok(), self.state().level(), self.epoch)
+        Mailbox::view(self.mailbox().ok(), self.epoch)
     }
 
     fn question(&self, read: OwnRead) -> MailboxQuestion {
@@ -230,34 +231,28 @@ impl Asked<'_> {
         Ok(None)
     }
 
-    /// Refuses a change that the shard does not know, and a new account on a full disk.
+    /// Refuses a request that needs a higher level than the shard has.
+    fn admit_level(&self, level: u8) -> Result<(), Failure> {
+        if self.state().level() < level { Err(Refusal::Upgrading.into()) } else { Ok(()) }
+    }
+
+    /// Refuses a new account on a full disk.
     fn admit(&self, change: &Change) -> Result<(), Refusal> {
-        let level = self.state().level();
-        if !change.is_known_at(level) || self.user.is_name_record() && level < 3 {
-            return Err(Refusal::Upgrading);
-        }
         let is_new_user = self.mailbox().is_err() && self.user.is_user();
         if is_new_user && registers(change) && self.leader.shortage.is_critical() {
-            return Err(if level < 3 {
-                Refusal::Unavailable
-            } else {
-                Limit::DiskSpaceForChanges.into()
-            });
+            return Err(Limit::DiskSpaceForChanges.into());
         }
         Ok(())
     }
 
-    /// Proposes a command for the whole shard, which must have this level.
-    fn command(&mut self, level: u8, command: Command) -> Handled<()> {
-        self.view().since(level)?;
+    /// Proposes a command for the whole shard.
+    fn command(&mut self, command: Command) {
         let reply = PendingReply::Confirmation(self.requester);
         self.leader.replies.propose(self.replica, command, reply, self.out);
-        Ok(None)
     }
 
     fn finish<R: Wire>(self, handled: Handled<R::Reply>) {
-        let level = self.state().level();
-        self.answer(handled.map(|reply| reply.map(|reply| R::answer(reply, level))));
+        self.answer(handled.map(|reply| reply.map(R::answer)));
     }
 
     fn answer(self, handled: Handled<Answer>) {

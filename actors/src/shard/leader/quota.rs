@@ -12,7 +12,7 @@ pub(super) use reservations::Reservations;
 use super::ShardLeader;
 use crate::ids::{Conversation, UserId};
 use crate::mailbox::rules::Mailbox;
-use crate::mailbox::shares::{self, Room, Size};
+use crate::mailbox::shares::{Room, Size};
 use crate::message::{Limit, Refusal, Send};
 use crate::packet::{GroupClaim, GroupClaimKind, Requester};
 use crate::shard::state::State;
@@ -50,17 +50,11 @@ impl Default for Quota {
 }
 
 impl Quota {
-    /// Returns whether a mailbox is full at a level without shares.
-    pub(super) fn is_reached(&self, mailbox: &Mailbox, level: u8) -> bool {
-        level < shares::LEVEL
-            && (mailbox.holds(self.entries_max) || mailbox.undelivered_bytes() >= self.bytes_max)
-    }
-
     /// Returns the room for a new message, or `None` if no share limits it.
-    pub(super) fn room(&self, mailbox: &Mailbox, send: &Send, level: u8) -> Option<Room> {
+    pub(super) fn room(&self, mailbox: &Mailbox, send: &Send) -> Option<Room> {
         let max = Size { messages: self.entries_max, bytes: self.bytes_max };
         let is_direct = matches!(send.to, Conversation::User(_));
-        (is_direct && level >= shares::LEVEL).then(|| mailbox.room_for(&send.from, max))
+        is_direct.then(|| mailbox.room_for(&send.from, max))
     }
 }
 

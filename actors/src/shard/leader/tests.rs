@@ -21,7 +21,8 @@ use crate::shard::state::State;
 pub(super) fn serving_replica() -> Replica {
     let members = ConfState::from((vec![1], Vec::new()));
     let log = RaftLog::restore(HardState::default(), members, LogPosition::default(), Vec::new());
-    let mut replica = Replica::new(ReplicaId(1), log, State::new(ShardId(0), 1), Pace::default());
+    let mut replica =
+        Replica::new(ReplicaId(1), log, State::at_floor(ShardId(0), 1), Pace::default());
     for _ in 0..100 {
         replica.tick();
         settle(&mut replica, Timestamp(1));

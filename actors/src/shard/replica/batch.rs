@@ -38,6 +38,17 @@ impl Replica {
         Ok(())
     }
 
+    /// Proposes a rise of the level at the next step. Unlike other commands, it needs only a leader
+    /// that has taken over. Returns whether this replica is one.
+    pub(crate) fn propose_level(&mut self, level: u8) -> bool {
+        let may_propose = self.role.has_taken_over && !self.installing;
+        if may_propose {
+            self.pending.push((Command::level(level), Origin::Shard));
+            self.released = true;
+        }
+        may_propose
+    }
+
     /// Proposes a probe, if this replica leads.
     pub(crate) fn propose_probe(&mut self, probe: &Probe) {
         if self.role.serves && self.raft.raft.state == StateRole::Leader {
@@ -88,9 +99,7 @@ impl Replica {
         let mut pending = VecDeque::from(std::mem::take(&mut self.pending));
         while !pending.is_empty() {
             let elapsed = self.elapsed();
-            // This replica applies the batch as it is here, and the others as it is encoded.
-            let counted = if level < 2 { Duration::ZERO } else { elapsed };
-            let batch = Batch { wall, elapsed: counted, commands: Vec::new() };
+            let batch = Batch { wall, elapsed, commands: Vec::new() };
             let (batch, origins, bytes) = fill(batch, level, &mut pending);
             // `role` may be outdated here, so this asks Raft itself. As a follower, Raft would
             // forward the proposal to the leader.

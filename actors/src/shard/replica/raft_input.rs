@@ -94,6 +94,7 @@ fn example() -> Replica {
     let log = RaftLog::restore(hard_state, members, LogPosition { index: 5, term: 2 }, entries);
     let mut state = State::new(ShardId(0), 1);
     state.skip(5, 2);
+    state.rise_to_floor();
     Replica::new(ReplicaId(1), log, state, Pace::default())
 }
 

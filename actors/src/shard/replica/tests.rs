@@ -39,7 +39,7 @@ impl Trio {
             let log =
                 RaftLog::restore(HardState::default(), members, LogPosition::default(), Vec::new());
             let id = ReplicaId(u64::from(me.0));
-            Replica::new(id, log, State::new(ShardId(0), 1), Pace::default())
+            Replica::new(id, log, State::at_floor(ShardId(0), 1), Pace::default())
         };
         let replicas = ALL.iter().map(replica).collect();
         let (silent, without_entries, outcomes) = Default::default();
@@ -318,7 +318,7 @@ impl Trio {
         let hard_state = HardState { term: 1_000, commit, ..HardState::default() };
         let log = RaftLog::restore(hard_state, members, start, entries);
         let mut replica =
-            Replica::new(ReplicaId(1), log, State::new(ShardId(0), 1), Pace::default());
+            Replica::new(ReplicaId(1), log, State::at_floor(ShardId(0), 1), Pace::default());
         replica.advance(Duration::ZERO, Timestamp(0), &mut Outputs::default());
         assert_eq!(replica.state().applied().0, commit);
         replica.state
@@ -423,7 +423,8 @@ fn the_time_between_batches_counts_once() {
 fn the_only_voter_leads_after_its_first_tick() {
     let members = ConfState::from((vec![1], Vec::new()));
     let log = RaftLog::restore(HardState::default(), members, LogPosition::default(), Vec::new());
-    let mut replica = Replica::new(ReplicaId(1), log, State::new(ShardId(0), 1), Pace::default());
+    let mut replica =
+        Replica::new(ReplicaId(1), log, State::at_floor(ShardId(0), 1), Pace::default());
     replica.tick();
     while replica.has_steps() {
         let mut out = Outputs::default();
@@ -439,7 +440,8 @@ fn the_only_voter_leads_after_its_first_tick() {
 fn the_only_voter_leads_after_the_entries_of_a_removed_leader_are_on_disk() {
     let members = ConfState::from((vec![1], Vec::new()));
     let log = RaftLog::restore(HardState::default(), members, LogPosition::default(), Vec::new());
-    let mut replica = Replica::new(ReplicaId(1), log, State::new(ShardId(0), 1), Pace::default());
+    let mut replica =
+        Replica::new(ReplicaId(1), log, State::at_floor(ShardId(0), 1), Pace::default());
     let mut out = Outputs::default();
     let entries = vec![Entry { index: 1, term: 1, ..Entry::default() }];
     for (kind, entries) in [(MessageType::MsgAppend, entries), (MessageType::MsgTimeoutNow, vec![])]

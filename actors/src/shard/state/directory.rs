@@ -5,11 +5,12 @@
 
 use super::State;
 use crate::codec::BadBytes;
-use crate::directory::{AccountSummary, Entry, Index, LEVEL, Matches, Search};
+use crate::directory::{AccountSummary, Entry, Index, Matches, Search};
 use crate::ids::UserId;
 use crate::mailbox::checkpoint::Pair;
 use crate::mailbox::rules::Mailbox;
 use crate::message::Refusal;
+use crate::migration;
 
 impl State {
     /// Adds the directory of its checkpoint to a restored state.
@@ -31,7 +32,7 @@ impl State {
 
     /// Searches the accounts. Refused with `Upgrading` until each account has its entry.
     pub fn search_directory(&self, search: &Search) -> Result<Matches, Refusal> {
-        if self.level() < LEVEL || !self.unindexed.is_empty() {
+        if !self.unindexed.is_empty() {
             return Err(Refusal::Upgrading);
         }
         Ok(self.directory.search(search))
@@ -40,7 +41,7 @@ impl State {
     /// Returns at most `most` users whose heads must be read, with the number of chunks of each.
     #[must_use]
     pub fn heads_to_index(&self, most: usize) -> Vec<(UserId, u16)> {
-        if self.level() < LEVEL {
+        if self.is_below_floor() {
             return Vec::new();
         }
         let users = self.unindexed.iter().take(most);
@@ -80,14 +81,16 @@ impl State {
     /// Records the creation time of a new account.
     pub(super) fn date_account(&mut self, user: &UserId) {
         let now = self.now();
-        if let Some(entry) = self.directory.get(user).filter(|_| now.level >= LEVEL).cloned() {
+        if let Some(entry) =
+            self.directory.get(user).filter(|_| migration::has_directory(now.level)).cloned()
+        {
             self.directory.put(Entry { created_at: Some(now.wall), ..entry });
         }
     }
 
     /// Returns whether the next checkpoint must write a part of the directory.
     pub(super) fn is_directory_dirty(&self) -> bool {
-        self.level() >= LEVEL && self.directory.is_dirty()
+        migration::has_directory(self.level()) && self.directory.is_dirty()
     }
 
     /// Panics if the entry of a mailbox in memory is outdated.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Batch, Command, Head, State};
 use crate::ids::{ShardId, Timestamp};
-use crate::level;
+use crate::{codec, level};
 
 /// Decodes bytes as a checkpoint head and as a log entry. Returns whether either was
 /// valid.
@@ -17,10 +17,10 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
 /// Returns a valid checkpoint head and a valid log entry.
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let command = Command::Taken { by: ShardId(2), upto: 9 };
-    let (wall, commands) = (Timestamp(1 << 40), vec![command, Command::level(2)]);
+    let (wall, commands) = (Timestamp(1 << 40), vec![command, Command::level(level::NEWEST)]);
     let batch = Batch { wall, commands, ..Batch::default() };
     let mut head = Head::default();
     let old = head.encode();
     head.rise(level::NEWEST);
-    vec![old, head.encode(), batch.encode(level::OLDEST), batch.encode(level::NEWEST)]
+    vec![old, head.encode(), codec::encode(&(wall, &batch.commands)), batch.encode(level::NEWEST)]
 }

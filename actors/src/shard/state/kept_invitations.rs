@@ -5,7 +5,8 @@
 
 use super::State;
 use crate::ids::{Epoch, UserId};
-use crate::message::{EntryKind, gaps};
+use crate::message::EntryKind;
+use crate::migration;
 
 impl State {
     /// Follows a new entry of a user's log: copies an invitation, or erases a copy.
@@ -23,7 +24,9 @@ impl State {
             }
             // A note to oneself is in the log twice. Its sent copy follows.
             EntryKind::Message { from, .. } if from == user => {}
-            what if what.is_invitation() && self.rules() >= gaps::LEVEL => self.keep(user, what),
+            what if what.is_invitation() && migration::keeps_invitations(self.rules()) => {
+                self.keep(user, what)
+            }
             _ => {}
         }
     }

@@ -5,7 +5,7 @@ use crate::features::request::View;
 use crate::ids::{Epoch, Owner, Timestamp, UserId};
 use crate::mailbox::rules::Mailbox;
 use crate::message::moderation::OwnerKind;
-use crate::message::{Refusal, group, recovery};
+use crate::message::{Refusal, group};
 
 /// Maximum number of owners with due backups in a page.
 const DUE_PAGE: u16 = 256;
@@ -16,7 +16,7 @@ type Page = (Vec<UserId>, bool);
 impl State {
     /// Returns a mailbox for rules that create none. It is in memory if it exists.
     pub(crate) fn view(&self, owner: &UserId) -> View<'_> {
-        Mailbox::view(self.mailbox(owner), self.level(), Epoch::default())
+        Mailbox::view(self.mailbox(owner), Epoch::default())
     }
 
     /// Returns one page of the owners of all mailboxes.
@@ -41,15 +41,8 @@ impl State {
     }
 
     /// Returns one page of the mailboxes for which a node has work.
-    pub(crate) fn due_owners(
-        &self,
-        at: Timestamp,
-        after: Option<&UserId>,
-    ) -> Result<Page, Refusal> {
-        if self.level() < recovery::LEVEL {
-            return Err(Refusal::Upgrading);
-        }
-        Ok(page(self.schedule.renewals.up_to_by_name(at, after), DUE_PAGE))
+    pub(crate) fn due_owners(&self, at: Timestamp, after: Option<&UserId>) -> Page {
+        page(self.schedule.renewals.up_to_by_name(at, after), DUE_PAGE)
     }
 
     /// Returns the description of a group, access to it, and the time of its newest entry.

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::State;
-use crate::directory::{self, Index};
+use crate::directory::Index;
 use crate::ids::{ShardId, Timestamp, UserId, shard_of};
 use crate::mailbox::checkpoint::Pair;
 use crate::mailbox::rules::Mailbox;
@@ -76,8 +76,7 @@ impl Redistribution {
         if let Some(old) = self.old_heads.get(&shard).filter(|_| shard == register::SHARD) {
             head.registers = old.registers.clone();
         }
-        let blocks = if head.level >= directory::LEVEL { directory.save() } else { Vec::new() };
-        (head.encode(), blocks)
+        (head.encode(), directory.save())
     }
 
     /// Adapts a loaded mailbox to its new shard. A group stores the number of shards, and an

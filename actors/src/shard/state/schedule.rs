@@ -3,7 +3,7 @@
 //! Owns      a row for each mailbox. Each replica derives the rows from its own mailboxes.
 //! Promises  a checkpoint has the rows that belong to its mailboxes. No time is too late.
 //! Never     decides the result of a command. An early time costs only a needless load.
-//! Fails by  having no row, as for a mailbox from before [`LEVEL`]. Leaders load such mailboxes.
+//! Fails by  having no row, as for a mailbox of an old level. Leaders load such mailboxes.
 //!
 //! ```text
 //! key     s <number of the segment u32 BE, from 0 without gaps>
@@ -25,6 +25,7 @@ use crate::ids::{Timestamp, UserId, millis};
 use crate::level;
 use crate::mailbox::checkpoint::{Changes, Pair};
 use crate::mailbox::rules::{Mailbox, Now, Policy};
+use crate::migration;
 use priority_map::PriorityMap;
 
 /// First byte of the keys of the schedule's segments.
@@ -32,8 +33,6 @@ pub const SCHEDULE_PREFIX: u8 = b's';
 /// Maximum age of messages that a new leader checks for push notifications. Those for older
 /// messages were sent before.
 pub(crate) const PUSH_LOOK_BACK: Duration = Duration::from_secs(3_600);
-/// First level that stores the schedule. An older program would not keep the rows up to date.
-const LEVEL: u8 = 3;
 /// Maximum number of rows in a segment: about 13 KiB.
 const SEGMENT_ROWS_MAX: usize = 512;
 /// Minimum number of rows that a segment counts as, because each key costs memory and a read.
@@ -193,7 +192,7 @@ impl Schedule {
 
     /// Returns whether a checkpoint of this level has rows to write.
     pub(super) fn is_dirty(&self, level: u8) -> bool {
-        level >= LEVEL && (self.is_outdated || !self.changed.is_empty())
+        migration::has_schedule(level) && (self.is_outdated || !self.changed.is_empty())
     }
 
     /// Adds the changed rows to a checkpoint. `users` are the owners of all mailboxes.
@@ -217,7 +216,10 @@ impl Schedule {
         }
         for users in written.chunks(SEGMENT_ROWS_MAX) {
             let rows: Vec<_> = users.iter().map(|user| (user, self.row(user))).collect();
-            changes.puts.push((self.add_segment(rows.len()), level::encode(LEVEL, &rows)));
+            changes.puts.push((
+                self.add_segment(rows.len()),
+                level::encode(migration::BLOCKS_LEVEL, &rows),
+            ));
         }
         changes.deletes.extend((self.segments..before).map(key));
     }

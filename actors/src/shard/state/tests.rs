@@ -100,7 +100,7 @@ fn accounts_from_before_the_directory_get_their_entries_once() {
     }
     apply(&mut old, vec![Command::Mailbox(user("eve"), Change::Revoke(Revocation::Lock))]);
     let (head, Changes { puts: heads, .. }, _) = old.checkpoint();
-    assert_eq!(heads.len(), 3, "an older program must find no directory");
+    assert_eq!(heads.len(), 3, "this level has no directory");
     let restart = |head: &[u8], blocks: &[checkpoint::Pair]| {
         let mailboxes = owners.map(|owner| (user(owner), 1)).into();
         let mut state = State::restore(ShardId(0), 1, (9, 1), head, mailboxes).unwrap();
@@ -110,7 +110,7 @@ fn accounts_from_before_the_directory_get_their_entries_once() {
 
     let mut state = restart(&head, &[]);
     assert_eq!(state.heads_to_index(9), []);
-    apply(&mut state, vec![Command::level(3)]);
+    apply(&mut state, vec![Command::level(level::FLOOR)]);
     assert_eq!(names(&state), Err(Refusal::Upgrading));
     let read = state.heads_to_index(9);
     // A mailbox changes during the read of its head.

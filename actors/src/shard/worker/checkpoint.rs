@@ -15,7 +15,6 @@ use super::{HostedShard, Msg, WorkerCore, purge};
 use crate::codec::BadBytes;
 use crate::ids::{ShardId, UserId};
 use crate::level::UnknownLevel;
-use crate::mailbox::devices::last_seen;
 use crate::mutant::{Mutant, is_planted};
 use crate::shard::raft_log::LogPosition;
 use crate::store::{Checkpoint, LogStart, Record, Replicas, StoreError};
@@ -146,13 +145,9 @@ fn evict(
     if hosted.checkpoints.is_running() && !is_planted(Mutant::CoolsEarly) {
         return;
     }
-    // Below this level, each sign of life would load the mailbox again.
-    let keeps_connected = hosted.replica.state().level() < last_seen::LEVEL;
     let is_in_use = |user: &UserId| {
         let is_pending = |device: &_| hosted.leader.has_pending_cursor(user, device);
-        is_busy(user)
-            || (keeps_connected && users.is_connected(user))
-            || users.is_active(user, now, is_pending)
+        is_busy(user) || users.is_active(user, now, is_pending)
     };
     let freed = hosted.replica.evict(bytes, is_in_use);
     if freed > 0 {
@@ -170,7 +165,7 @@ fn begin_checkpoint(hosted: &mut HostedShard) -> Option<Checkpoint> {
         || hosted.repairs.mailboxes.pin_checkpoint()
         || !hosted.has_state()
         || hosted.replica.lacks_state() && !hosted.checkpoints.is_forced();
-    if busy || !hosted.checkpoints.is_needed(state) {
+    if busy || state.is_below_floor() || !hosted.checkpoints.is_needed(state) {
         return None;
     }
     let members = hosted.replica.members().clone();

@@ -171,16 +171,14 @@ impl ConnectedUsers {
         Some(ShardEvent::Closed { generation, why: DetachReason::Lost })
     }
 
-    /// Sends an input to a user's actor if the user is connected. Returns the device if this input
-    /// detaches the last session.
+    /// Sends an input to a user's actor if the user is connected.
     pub(super) fn send_if_connected(
         &mut self,
         shard: ShardId,
         term: u64,
         user: &UserId,
         input: rules::Input,
-    ) -> Option<DeviceId> {
-        let mut last = None;
+    ) {
         if let Some(connected) = self.by_user.get_mut(user)
             && let rules::Input::Detach { session, .. } = &input
         {
@@ -188,16 +186,12 @@ impl ConnectedUsers {
             let gone = at.map(|at| connected.sessions.remove(at));
             self.departures.extend(gone.as_ref().map(|gone| gone.departure(user)));
             self.changed.push(user.clone());
-            if connected.sessions.is_empty() {
-                last = gone.map(|gone| gone.device);
-                if matches!(connected.state, ActorState::Stopped(_)) {
-                    self.by_user.remove(user);
-                    return last;
-                }
+            if connected.sessions.is_empty() && matches!(connected.state, ActorState::Stopped(_)) {
+                self.by_user.remove(user);
+                return;
             }
         }
         self.deliver(shard, term, user, input);
-        last
     }
 
     fn deliver(&mut self, shard: ShardId, term: u64, user: &UserId, input: rules::Input) {
@@ -650,8 +644,7 @@ mod tests {
         let mut stage = Fixture::new().await;
         stage.attach().await;
         let detach = rules::Input::Detach { session: session(), generation: 1 };
-        let device = DeviceId::parse("phone").expect("a name");
-        assert_eq!(stage.users.send_if_connected(ShardId(0), 1, &ann(), detach), Some(device));
+        stage.users.send_if_connected(ShardId(0), 1, &ann(), detach);
         // The actor's request to end after the detach is ignored, because this input arrives first.
         stage.users.send_if_connected(ShardId(0), 1, &ann(), acknowledge(3));
         let (actor, known) = stage.asked_to_rest().await;

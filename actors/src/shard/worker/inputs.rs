@@ -254,6 +254,9 @@ impl WorkerCore {
             // The new leader sends the checkpoints that are still needed.
             hosted.transfers.clear();
         }
+        if new.has_taken_over {
+            self.raise_level(shard);
+        }
         if old.serves == new.serves && old.term == new.term {
             return;
         }
@@ -279,6 +282,5 @@ impl WorkerCore {
             self.announce = true;
         }
         self.router.serves(shard, new.term, new.serves);
-        self.raise_level(shard);
     }
 }

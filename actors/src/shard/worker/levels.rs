@@ -2,8 +2,6 @@
 
 use super::WorkerCore;
 use crate::ids::ShardId;
-use crate::shard::replica::Origin;
-use crate::shard::state::Command;
 
 impl WorkerCore {
     /// Raises the shards that may rise now.
@@ -16,14 +14,14 @@ impl WorkerCore {
     /// call.
     pub(super) fn raise_level(&mut self, shard: ShardId) {
         let now = self.router.running();
-        let Some(hosted) = self.shards.get_mut(&shard).filter(|hosted| hosted.role.serves) else {
+        let Some(hosted) = self.shards.get_mut(&shard).filter(|hosted| hosted.role.leads) else {
             return;
         };
         let state = hosted.replica.state();
         let Some(next) = self.settings.levels.next(state.level(), state.is_new(), now) else {
             return;
         };
-        if hosted.replica.propose(Command::level(next), Origin::Shard).is_ok() {
+        if hosted.replica.propose_level(next) {
             tracing::debug!(%shard, level = next, "raising the level");
             self.touch(shard);
         }

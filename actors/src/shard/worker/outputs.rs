@@ -2,7 +2,7 @@
 
 use super::{HostedShard, WorkerCore};
 use crate::group;
-use crate::ids::{Conversation, DeviceId, Epoch, Number, Seq, SessionId, ShardId, UserId};
+use crate::ids::{Conversation, Epoch, Number, Seq, SessionId, ShardId, UserId};
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::send_queue;
 use crate::message::Entry;
@@ -43,7 +43,7 @@ impl WorkerCore {
                         self.outgoing.tell(session, tell);
                     }
                 }
-                Output::Alive(user, session) => self.alive(shard, term, user, session),
+                Output::Alive(user, session) => self.alive(shard, user, session),
                 Output::HasRead(user, session, conv, seq) => {
                     self.has_read(shard, term, user, session, conv, seq);
                 }
@@ -51,7 +51,7 @@ impl WorkerCore {
                 Output::EraseDevice(user, device, order) => self.tell_erase(&user, &device, order),
                 Output::Devices(user, asker, devices) => self.tell_devices(&user, asker, devices),
                 Output::Changed(user, part, by) => self.tell_changed(&user, part, by.as_ref()),
-                Output::Connected(user, input) => self.send_to_connected(shard, term, user, input),
+                Output::Connected(user, input) => self.send_to_connected(shard, term, &user, input),
                 Output::Logged(user, entries) => self.logged(shard, term, &user, entries),
                 Output::Show(roster, post) => self.outgoing.show(&roster, &post),
                 Output::Erase(user, asker, it) => self.propose_erasure(shard, user, asker, *it),
@@ -139,8 +139,8 @@ impl WorkerCore {
     /// Lets a session send without questions, if its user has further sessions.
     fn offer_lease(&mut self, shard: ShardId, user: &UserId, session: SessionId) {
         if let Some(generation) = self.users.generation_among_several(user, session)
-            && let Some(HostedShard { leader, replica, .. }) = self.shards.get_mut(&shard)
-            && let Some(lease) = leader.lease_cids(replica.state(), user, session, generation)
+            && let Some(HostedShard { leader, .. }) = self.shards.get_mut(&shard)
+            && let Some(lease) = leader.lease_cids(user, session, generation)
         {
             self.outgoing.tell(session, lease);
         }
@@ -167,19 +167,6 @@ impl WorkerCore {
         }
         for input in self.router.group_messages().user_inputs(entries) {
             self.users.send_if_connected(shard, term, user, input);
-        }
-    }
-
-    /// Updates the last-seen time of a device, in a shard that stores no attachments. This starts
-    /// no mailbox actor, because it happens every 30 s for each connected device.
-    pub(super) fn seen(&mut self, shard: ShardId, term: u64, user: UserId, device: DeviceId) {
-        if self.mailboxes.is_running(&user) {
-            self.mailboxes.send(shard, term, user, send_queue::Input::Seen { device });
-        } else if let Some(hosted) = self.shards.get_mut(&shard) {
-            let change = Change::Acknowledge { device, n: Number(0) };
-            let command = Command::Mailbox(user, change);
-            let _no_longer_leads = hosted.replica.propose(command, Origin::Shard);
-            self.touch(shard);
         }
     }
 
@@ -212,7 +199,6 @@ impl WorkerCore {
                         send_queue::NO_TICKET => Origin::Shard,
                         ticket => Origin::Mailbox(user.clone(), ticket),
                     };
-                    let change = change.at_level(hosted.replica.state().level());
                     let command = Command::Mailbox(user.clone(), change);
                     if hosted.replica.propose(command, origin).is_err() {
                         let input = send_queue::Input::Lost { ticket };

@@ -76,8 +76,6 @@ impl WorkerCore {
 struct Others {
     router: Router,
     map: Arc<ClusterMap>,
-    /// Whether a linked node runs an older release, which refuses messages for any short disk.
-    has_older: bool,
     peers: BTreeMap<NodeId, Peer>,
     damage: BTreeMap<NodeId, Report>,
     fitness: Arc<Reports>,
@@ -88,7 +86,6 @@ impl Others {
         Self {
             router: router.clone(),
             map: router.map(),
-            has_older: router.has_peer_without_pauses(),
             peers: router.peers(),
             damage: router.damage(),
             fitness: router.fitness(),
@@ -100,9 +97,6 @@ impl Others {
     }
 
     fn need(&self, replica: &Replica) -> Need {
-        if self.has_older {
-            return Need::OlderRelease;
-        }
         if replica.is_installing() {
             return Need::Wait;
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::WorkerCore;
 use crate::ids::{Conversation, GroupId, NodeId, SessionId, ShardId, UserId};
 use crate::mailbox::rules::Mailbox;
-use crate::message::{Refusal, privacy};
+use crate::message::Refusal;
 use crate::packet::{
     Answer, LeaderRequest, Packet, Presence, PresenceRequest, Requester, ShardEvent, ShardRequest,
     Typing,
@@ -29,8 +29,6 @@ const OUT_OF_REACH: Duration = Duration::from_secs(5);
 const SILENT: Duration = Duration::from_secs(100);
 /// Number of ticks between two searches for silent sessions.
 const SILENT_TICKS: u64 = 199;
-/// Minimum age of a device's last-seen time for an update when the device attaches.
-const SEEN_AGAIN_AFTER: Duration = Duration::from_secs(30);
 
 /// Nodes whose link was lost, with the time of the loss. Their sessions are kept until
 /// `OUT_OF_REACH` has passed.
@@ -101,7 +99,7 @@ impl WorkerCore {
         tracing::debug!(%user, ?session, "detaching a dead session");
         let gone = user::Input::Detach { session, generation };
         // The last-seen time is that of the last sign of life.
-        let _device = self.users.send_if_connected(shard, term, user, gone);
+        self.users.send_if_connected(shard, term, user, gone);
         // `Lost` makes the session attach again, if it is still alive after all.
         let why = crate::packet::DetachReason::Lost;
         self.outgoing.tell(session, ShardEvent::Closed { generation, why });
@@ -126,18 +124,10 @@ impl WorkerCore {
                 self.detach_dead_session(&user, rival, generation);
             }
         }
-        let (session, device, wall) = (*session, device.clone(), self.wall());
+        let session = *session;
         self.users.send(shard, term, user.clone(), input);
         self.users.mark_asked(&user, self.now());
-        if self.stores_attachments(shard) {
-            return self.alive(shard, term, user, session);
-        }
-        self.users.mark_alive(&user, session, self.now());
-        let mailbox = self.shards.get(&shard).and_then(|h| h.replica.state().mailbox(&user));
-        let known = mailbox.and_then(|mailbox| mailbox.device(&device));
-        if known.is_some_and(|device| wall.since(device.seen) >= SEEN_AGAIN_AFTER) {
-            self.seen(shard, term, user, device);
-        }
+        self.alive(shard, user, session);
     }
 
     /// Handles a session's request about presence or typing.
@@ -290,10 +280,7 @@ impl WorkerCore {
         let (user, from) = (UserId::of_group(group), from.clone());
         let shard = self.router.shard_of(&user);
         let Some((_, node)) = self.router.leader(shard) else { return };
-        let typing = match self.router.levels().may_know(node, privacy::LEVEL) {
-            true => PresenceRequest::TypingExcept { from, on, blocked: blocked.into() },
-            false => PresenceRequest::Typing { from, on },
-        };
+        let typing = PresenceRequest::TypingExcept { from, on, blocked: blocked.into() };
         let ask = ShardRequest::PresenceRequest(typing);
         self.outgoing.replica(
             node,

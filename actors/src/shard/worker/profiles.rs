@@ -10,7 +10,7 @@ use super::{HostedShard, Msg, StateVersion, WorkerCore};
 use crate::ids::{SessionId, ShardId, UserId};
 use crate::mailbox::checkpoint;
 use crate::message::people::VisibleProfile;
-use crate::packet::{ATTENTION_LEVEL, Packet, ProfileChange, ProfilesRequest, ShardEvent};
+use crate::packet::{Packet, ProfileChange, ProfilesRequest, ShardEvent};
 use crate::store::StoreError;
 
 /// Approximate size limit of one answer, in bytes.
@@ -70,9 +70,7 @@ impl WorkerCore {
 
     /// Sends the tag of a user's profile, as `by` may see it, to a session of `by`.
     pub(super) fn tell_profile_tag(&mut self, user: &UserId, session: SessionId, by: &UserId) {
-        if self.router.levels().may_know(session.node, ATTENTION_LEVEL)
-            && let Some(tag) = self.loaded_mailbox(user).map(|it| it.profile_tag(by))
-        {
+        if let Some(tag) = self.loaded_mailbox(user).map(|it| it.profile_tag(by)) {
             self.outgoing.tell(session, ShardEvent::ProfileTag(user.clone(), tag));
         }
     }

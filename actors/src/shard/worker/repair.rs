@@ -45,8 +45,6 @@ const FETCH_WITHIN: Duration = Duration::from_secs(10);
 const HANDOVER_WITHIN: Duration = Duration::from_secs(5);
 /// Time without a good copy in sight after which the operator learns that waiting will not help.
 const UNREPAIRED_AFTER: Duration = Duration::from_secs(20);
-/// First level at which a repair may force a checkpoint (`CheckpointProgress::force`).
-const LEVEL: u8 = 3;
 
 /// Repairs in progress for one state of a shard.
 #[derive(Default)]
@@ -244,7 +242,8 @@ impl WorkerCore {
 
     /// Writes the damaged values that are in memory again, and fetches the other mailboxes.
     fn repair_values(&mut self, shard: ShardId, damage: &ShardDamage) {
-        let hosted = self.shards.get_mut(&shard).filter(|it| it.replica.state().level() >= LEVEL);
+        // Both need a checkpoint.
+        let hosted = self.shards.get_mut(&shard).filter(|it| !it.replica.state().is_below_floor());
         let Some(HostedShard { replica, repairs, checkpoints, .. }) = hosted else { return };
         let mut cold = Vec::new();
         // The record still names the values that the running checkpoint writes.
@@ -375,7 +374,7 @@ fn is_damaged(damage: &ShardDamage) -> bool {
     !damage.values.is_empty() || !damage.mailboxes.is_empty()
 }
 
-/// Older releases report nothing. Trusting them costs no data, because the old state stays.
+/// Trusting a node without a report costs no data, because the old state stays.
 fn is_whole(reports: &BTreeMap<NodeId, Report>, node: NodeId, shard: ShardId) -> bool {
     reports.get(&node).is_none_or(|report| report.is_whole(shard))
 }
@@ -418,8 +417,5 @@ pub(super) fn peers(router: &Router, replica: &Replica) -> impl Iterator<Item = 
 }
 
 fn send(router: &Router, to: NodeId, shard: ShardId, note: &Note) {
-    // Older releases would log each note as invalid.
-    if router.fact_of(to, facts::DAMAGE).is_some() {
-        let _asked_again = router.send(to, Class::Bulk, &[note.packet(shard)]);
-    }
+    let _asked_again = router.send(to, Class::Bulk, &[note.packet(shard)]);
 }

@@ -59,8 +59,7 @@ impl WorkerCore {
                 confirming.push(device.clone());
             }
             connected.push(device);
-            // A node of level 1 does not know signals.
-            if !is_sender && self.router.levels().may_know(session.node, 2) {
+            if !is_sender {
                 self.outgoing.tell(session, ShardEvent::Signal(Box::new(signal.clone())));
                 told += 1;
             }

@@ -4,10 +4,9 @@
 //! (`catch_up`). Transfers take turns (`queue`), and each has a `window` of pieces in flight. The
 //! receiver's disk must have `room` for it.
 //!
-//! From level 3 on a transfer is *live*: the shard writes further checkpoints, and the receiver
-//! ends with the newest (`cursor`). Below it, checkpoints pause for the whole transfer. Raft's
-//! snapshot message travels in the last piece. The receiver processes it only when all pieces are
-//! on disk.
+//! A transfer is *live*: the shard writes further checkpoints, and the receiver ends with the newest
+//! (`cursor`). Raft's snapshot message travels in the last piece. The receiver processes it only when
+//! all pieces are on disk.
 //!
 //! The sender reports success to Raft only after the receiving replica has installed or refused the
 //! checkpoint. If it reported success earlier, Raft would continue at once, find the checkpoint
@@ -109,7 +108,7 @@ impl WorkerCore {
         if hosted.role.term != message.term || !hosted.replica.owes_checkpoint(receiver) {
             return;
         }
-        let (node, level) = (receiver.node(), hosted.replica.state().level());
+        let node = receiver.node();
         // Raft asks again as long as a replica without room needs the checkpoint.
         let has_room = !self.router.awaited_room(node).contains_key(&shard);
         let Some(ShardImage { at, .. }) = self.storage.image(shard).filter(|_| has_room) else {
@@ -117,7 +116,7 @@ impl WorkerCore {
         };
         tracing::info!(%shard, %node, index = at.index, "sending a checkpoint");
         self.last_transfer += 1;
-        let transfer = OutgoingTransfer::new(message, at, level, self.last_transfer, now);
+        let transfer = OutgoingTransfer::new(message, at, self.last_transfer, now);
         hosted.transfers.insert(node, transfer);
         self.export(shard, node);
     }

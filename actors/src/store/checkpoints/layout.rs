@@ -13,7 +13,6 @@
 
 use crate::codec::{self, BadBytes};
 use crate::ids::ShardId;
-use crate::level;
 
 use super::ShardImage;
 use super::value_log::ValueLocation;
@@ -49,12 +48,6 @@ pub(super) const LIST: u32 = 0;
 /// byte.
 pub(super) fn is_listed(own: &[u8]) -> bool {
     own.iter().position(|byte| *byte == 0).is_some_and(|end| own.get(end + 1) == Some(&b'h'))
-}
-
-/// Returns the level of a value, if it is the first chunk of a mailbox's head.
-pub(super) fn level_of(own: &[u8], bytes: &[u8]) -> Option<u8> {
-    let head = (is_listed(own) && own.ends_with(b"\0h\0\0")).then_some(bytes)?;
-    level::read(head).ok().map(|head| head.level)
 }
 
 pub(super) fn prefix(shard: ShardId, generation: u32) -> [u8; PREFIX] {

@@ -33,9 +33,6 @@ use crate::store::error;
 /// Minimum size of a value in the value log, in bytes. sled rewrites a leaf after ten changes, so a
 /// value in a leaf also makes each change of its neighbours more expensive.
 const LONG: usize = 512;
-/// Minimum size while all data is of level 1 or 2. Programs of these levels expect no shorter
-/// records, and a node can still return to them.
-const LONG_BEFORE_LEVEL_3: usize = 16 * 1024;
 
 const HEAD: usize = 10;
 /// Maximum size of a key, in bytes. Keys contain a shard, a name and a number.
@@ -77,8 +74,6 @@ pub(super) struct ValueLog {
     /// Number of the next file. No number is used twice: otherwise a reader could find another
     /// record at the old position of a moved one.
     next: u64,
-    /// Present minimum size of a value, in bytes.
-    long: usize,
 }
 
 struct Newest {
@@ -113,19 +108,12 @@ impl ValueLog {
             files.insert(number, Usage { bytes, live: 0 });
         }
         let next = files.keys().next_back().map_or(1, |last| last + 1);
-        Ok(Self { dir, file_bytes, files, newest: None, next, long: LONG_BEFORE_LEVEL_3 })
-    }
-
-    /// Records that the node stores data of this level.
-    pub(super) const fn note_level(&mut self, level: u8) {
-        if level >= 3 {
-            self.long = LONG;
-        }
+        Ok(Self { dir, file_bytes, files, newest: None, next })
     }
 
     /// Returns whether the value log stores this value.
-    pub(super) fn takes(&self, key: &[u8], value: &[u8]) -> bool {
-        value.len() >= self.long && is_record(key, value)
+    pub(super) fn takes(key: &[u8], value: &[u8]) -> bool {
+        value.len() >= LONG && is_record(key, value)
     }
 
     /// Adds a record. The record is on disk after the next `sync`.

@@ -253,9 +253,6 @@ impl Writer {
         generation: u32,
         pairs: &[(Vec<u8>, Vec<u8>)],
     ) -> Result<Values, StoreError> {
-        if let Some(level) = pairs.iter().find_map(|(own, bytes)| layout::level_of(own, bytes)) {
-            self.log.note_level(level);
-        }
         let sealed = pairs.iter().map(|(own, bytes)| {
             let key = layout::key(shard, generation, own);
             let value = self.seal(&key, bytes)?;
@@ -268,7 +265,7 @@ impl Writer {
     fn seal(&mut self, key: &[u8], bytes: &[u8]) -> Result<Vec<u8>, StoreError> {
         // Invariant: callers split longer data into several values.
         debug_assert!(bytes.len() <= VALUE_BYTES_MAX, "a value of {} bytes", bytes.len());
-        if !self.log.takes(key, bytes) {
+        if !ValueLog::takes(key, bytes) {
             return Ok(layout::seal(key, bytes));
         }
         self.log.add(key, bytes).map(|location| layout::seal_location(key, location))

@@ -375,19 +375,6 @@ fn long_values_are_stored_in_the_value_log() {
 }
 
 #[test]
-fn short_values_go_to_the_value_log_only_from_level_3_on() {
-    let dir = voted_dir();
-    let store = with_small_files(dir.path());
-    for level in [2, 3] {
-        let head = (b"mbob\0h\0\0".to_vec(), crate::level::encode(level, &"head"));
-        let all = vec![head, (b"run".to_vec(), vec![level; 600])];
-        put(&store, level.into(), all.clone(), Vec::new());
-        assert_eq!(bytes_in(&values_dir(dir.path())) > 600, level == 3);
-        assert_eq!(store.checkpoints.scan(S, b"").unwrap(), all);
-    }
-}
-
-#[test]
 fn a_damaged_long_value_is_an_error_that_names_it() {
     let dir = voted_dir();
     let store = with_small_files(dir.path());

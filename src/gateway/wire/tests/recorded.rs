@@ -149,10 +149,11 @@ fn group_bodies() -> Vec<GroupBody> {
         link(Some("https://a.example/#S")),
         GroupBody::List(Vec::new()),
         GroupBody::List(vec![(group(), "A".into(), true), (group(), "B".into(), false)]),
-        GroupBody::Receipts(vec![
-            (Progress { user: ann.clone(), delivered: Seq(4), read: Seq(3) }, SeqRanges::default())
-                .into(),
-        ]),
+        GroupBody::Receipts(vec![actors::message::group::Receipts {
+            progress: Progress { user: ann.clone(), delivered: Seq(4), read: Seq(3) },
+            expired: SeqRanges::default(),
+            since: None,
+        }]),
     ]
 }
 

@@ -35,8 +35,7 @@ pub(super) async fn get(
     Caller(user, _slot): Caller,
 ) -> Result<Json<BackupResponse>, Problem> {
     let (present, settings) = (present(&rest, &user).await?, rest.recovery.settings);
-    let enabled = settings.enabled && present.is_some();
-    let backup = present.unwrap_or_default().backup;
+    let (enabled, backup) = (settings.enabled, present.backup);
     Ok(Json(BackupResponse {
         enabled,
         n: backup.n,
@@ -79,7 +78,7 @@ pub(super) async fn write(
         return Err(Problem::new(Code::Forbidden, detail).because("disabled"));
     }
     rest.rate_limits.backup(&user)?;
-    let present = present(&rest, &user).await?.ok_or(Refusal::Upgrading)?;
+    let present = present(&rest, &user).await?;
     if let Some(stored) = present.backup.head.as_ref().filter(|stored| *stored.text == *text) {
         return Ok(Json(WriteBackupResponse { bytes: stored.bytes, missing: Vec::new() }));
     }
@@ -101,7 +100,7 @@ pub(super) async fn delete(
     State(rest): State<Arc<Rest>>,
     Caller(user, _slot): Caller,
 ) -> Result<StatusCode, Problem> {
-    if let Some(head) = present(&rest, &user).await?.and_then(|present| present.backup.head) {
+    if let Some(head) = present(&rest, &user).await?.backup.head {
         rest.accounts
             .ask(&user, ChangeRecovery { call: Box::new(Call::Delete(head.n)) })
             .await
@@ -125,10 +124,7 @@ pub(super) async fn earlier(
     Caller(user, _slot): Caller,
 ) -> Result<Json<EarlierBackups>, Problem> {
     rest.rate_limits.backup(&user)?;
-    let Replaced { heads, chains } = match rest.accounts.ask(&user, GetReplaced).await {
-        Err(Refusal::Upgrading) => Replaced::default(),
-        replaced => replaced?,
-    };
+    let Replaced { heads, chains } = rest.accounts.ask(&user, GetReplaced).await?;
     let heads = heads.into_iter().rev().map(|old| EarlierHead {
         head: old.head.text.into(),
         stored_at: old.head.stored_at.0,

@@ -68,7 +68,7 @@ pub(in crate::rest) async fn of_user(
     rest: &Rest,
     user: &UserId,
 ) -> Result<(Vec<SpareKey>, Option<BackupSummary>), Refusal> {
-    let (spares, backup) = spares::describe(rest, user).await?.unwrap_or_default();
+    let (spares, backup) = spares::describe(rest, user).await?;
     let summary = backup.head.map(|head| BackupSummary {
         stored_at: head.stored_at.0,
         bytes: head.bytes,
@@ -77,10 +77,7 @@ pub(in crate::rest) async fn of_user(
     Ok((spares, summary))
 }
 
-/// Returns chain, spare keys and backup of a user. `None` while the cluster has an older level.
-async fn present(rest: &Rest, user: &UserId) -> Result<Option<Present>, Refusal> {
-    match rest.accounts.ask(user, GetRecovery).await {
-        Err(Refusal::Upgrading) => Ok(None),
-        present => present.map(Some),
-    }
+/// Returns chain, spare keys and backup of a user.
+async fn present(rest: &Rest, user: &UserId) -> Result<Present, Refusal> {
+    rest.accounts.ask(user, GetRecovery).await
 }

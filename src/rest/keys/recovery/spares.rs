@@ -35,8 +35,8 @@ pub(super) async fn list(
     State(rest): State<Arc<Rest>>,
     Caller(user, _slot): Caller,
 ) -> Result<Json<SpareKeyList>, Problem> {
-    let spares = describe(&rest, &user).await?.map(|(spares, _)| spares);
-    Ok(Json(SpareKeyList { enabled: spares.is_some(), spares: spares.unwrap_or_default() }))
+    let spares = describe(&rest, &user).await?.0;
+    Ok(Json(SpareKeyList { enabled: true, spares }))
 }
 
 /// Stores the record of one of the caller's active spare keys.
@@ -64,7 +64,7 @@ pub(super) async fn store(
     let (bytes, _permit) = rest.body(request).await?;
     let record = input::text("record", input::object::<StoreSpareKeyRequest<'_>>(&bytes)?.record)?;
     rest.rate_limits.chain_entry(&caller.user)?;
-    let chain = present(&rest, &caller.user).await?.ok_or(Refusal::Upgrading)?.chain;
+    let chain = present(&rest, &caller.user).await?.chain;
     save(&rest, &caller, chain, None, name, Some(record)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -117,17 +117,15 @@ pub(in crate::rest::keys) fn protect(
     Err(problem.because("spares"))
 }
 
-/// Returns the spare keys and the backup of a user. `None` while the cluster has an older level.
+/// Returns the spare keys and the backup of a user.
 pub(super) async fn describe(
     rest: &Rest,
     user: &UserId,
-) -> Result<Option<(Vec<SpareKey>, Backup)>, Refusal> {
-    let Some((present, provisional)) = rest.accounts.provisional(user).await? else {
-        return Ok(None);
-    };
+) -> Result<(Vec<SpareKey>, Backup), Refusal> {
+    let (present, provisional) = rest.accounts.provisional(user).await?;
     let Present { spares, backup, .. } = present;
     if spares.is_empty() {
-        return Ok(Some((Vec::new(), backup)));
+        return Ok((Vec::new(), backup));
     }
     let gate = LoginGate::of(rest, user).await?;
     let keys = spares.into_iter().map(|(name, spare)| {
@@ -142,5 +140,5 @@ pub(super) async fn describe(
             signs_in,
         }
     });
-    Ok(Some((keys.collect(), backup)))
+    Ok((keys.collect(), backup))
 }

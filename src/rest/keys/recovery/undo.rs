@@ -37,7 +37,7 @@ impl Signer {
         signature: &str,
     ) -> Result<Option<Self>, Refusal> {
         let (Present { chain, spares, .. }, Provisional { marks, former }) =
-            rest.accounts.provisional(user).await?.unwrap_or_default();
+            rest.accounts.provisional(user).await?;
         let former = former.into_iter().map(|it| (it.entries, it.spares, it.marks, true));
         let mut chains = std::iter::once((chain, spares, marks, false)).chain(former);
         Ok(chains.find_map(|(entries, spares, marks, is_former)| {

@@ -42,7 +42,7 @@ impl Nemesis {
 pub(super) async fn upgrade(cluster: &mut Cluster) -> Result<(), String> {
     for index in cluster.members() {
         let found = cluster.level().await;
-        if found > Some(level::OLDEST) {
+        if found > Some(level::FLOOR) {
             return Err(format!("the level rose before node {} was upgraded", cluster.name(index)));
         }
         cluster.terminate(&[index]).await?;

@@ -79,9 +79,7 @@ impl Nemesis {
     ) -> Result<(), String> {
         let settings = HARMLESS[self.rng.below(HARMLESS.len())];
         // Storage follows `bytes_max_mib`, and a long run would meet final refusals of group changes.
-        // The previous version knows neither this limit nor its setting.
-        let storage = if cluster.is_upgraded() { "stored_max_mib = 2048\n" } else { "" };
-        let settings = settings.replace("[mailbox]\n", &format!("[mailbox]\n{storage}"));
+        let settings = settings.replace("[mailbox]\n", "[mailbox]\nstored_max_mib = 2048\n");
         let file = cluster.edited(index, "[auth]", &settings)?;
         cluster.kill(&[index]);
         cluster.launch_by(cluster.command(), index, &file)?;

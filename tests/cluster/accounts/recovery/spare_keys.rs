@@ -5,7 +5,7 @@ use std::fs;
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
 use testkit::client::backup_owner::{Owner, SPARE, proof, recover, signed};
-use testkit::client::key_directory::{add, publish};
+use testkit::client::key_directory::add;
 use testkit::client::signer::{Signer, jwks};
 use testkit::client::socket::Socket;
 use testkit::client::web::PASSWORD;
@@ -124,20 +124,4 @@ async fn a_spare_key_obeys_limits_revocations_locks_and_the_issuer() {
     cluster.ready().await;
     assert_eq!(carol.get("/v1/sign-in").await["recover"], false);
     refused(recover(&carol.url, &json!({})).await, "403  disabled");
-}
-
-#[tokio::test]
-async fn a_cluster_of_level_2_stores_no_spare_key_and_no_backup() {
-    let cluster = Cluster::prepared(ROOKERY, 1, "");
-    fs::write(cluster.config_file(), edited(&cluster, "cluster.level_max = 2")).unwrap();
-    cluster.start_all();
-    cluster.ready().await;
-    let ann = Owner { url: cluster.url("a"), user: cluster.user("ann").await };
-    publish(&ann.url, &ann.user, &[]).await;
-    let entry = ann.next_entry(&add(SPARE), &[SPARE, "phone"]).await;
-    refused(ann.send("POST /v1/devices", json!({"entry": entry})).await, "503");
-    refused(ann.put("").await, "503");
-    for path in ["/v1/spares", "/v1/backup"] {
-        assert_eq!(ann.get(path).await["enabled"], false);
-    }
 }

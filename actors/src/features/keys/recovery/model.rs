@@ -10,8 +10,6 @@ use crate::ids::{BadName, DeviceId, Timestamp, UserId};
 use crate::message::sign_in::Challenge;
 use crate::message::uploaders::FileKey;
 
-/// First level with spare keys and backups.
-pub const LEVEL: u8 = 3;
 /// Beginning of the name of each spare key.
 pub const SPARE_PREFIX: &str = ".spare-";
 /// Maximum number of active spare keys in a chain.

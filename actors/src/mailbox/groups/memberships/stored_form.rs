@@ -1,4 +1,4 @@
-//! Stored form of the memberships, from level 6 on: three lists.
+//! Stored form of the memberships: three lists.
 //!
 //! ```text
 //! Memberships   group | short id, title and role, or nothing after leaving   the last row is valid

@@ -1,6 +1,7 @@
 //! Group access tests: members who can post, and joining by a link.
 
 use super::*;
+use crate::level::NEWEST;
 use crate::message::group::{Access, LinkHash, Posters};
 
 const LINK: LinkHash = LinkHash([1; 32]);
@@ -72,9 +73,9 @@ fn only_an_admin_can_claim_to_be_one() {
         send.content = Arc::new(Content { extra, ..(*send.content).clone() });
         club.group.append(send, MessageId(77), Now { level, ..AT }, &mut Vec::new()).map(drop)
     };
-    assert_eq!(claim("bob", "b1", CONTROL_LEVEL - 1), Ok(()), "older replicas accept it");
-    assert_eq!(claim("bob", "b2", CONTROL_LEVEL), Err(Refusal::NotAnAdmin));
-    assert_eq!(claim("ann", "a1", CONTROL_LEVEL), Ok(()));
+    assert_eq!(claim("bob", "b1", 5), Ok(()), "older replicas accept it");
+    assert_eq!(claim("bob", "b2", NEWEST), Err(Refusal::NotAnAdmin));
+    assert_eq!(claim("ann", "a1", NEWEST), Ok(()));
 }
 
 #[test]

@@ -193,10 +193,6 @@ fn references_take_little_memory() {
     let known = member.mailbox.memberships.get(&club()).unwrap();
     assert_eq!((known.pairs(), known.waits()), (2, 100_000));
     member.expired();
-    assert!(
-        member.mailbox.holds(2) && !member.mailbox.holds(3),
-        "only the two direct messages count"
-    );
     assert!(member.mailbox.undelivered_bytes() < 4 << 20, "references take little disk space");
     assert_eq!(member.mailbox.log.head(), Number(100_002));
     assert!(member.mailbox.log.weight() < 100_000 * 8, "references take little memory");

@@ -7,7 +7,7 @@ use crate::ids::{
     BootId, Cid, DeviceId, GroupId, Kind, MessageId, NodeId, SessionId, ShardId, Timestamp,
 };
 use crate::mailbox::rules::Policy;
-use crate::message::group::{Call, LinkHash, News};
+use crate::message::group::News;
 use crate::message::history::HistoryFilter;
 use crate::message::{CidUse, Content, EntryKind, Extra, Send};
 use crate::packet::{Envelope, EnvelopeKind, LeaderRequest, Question, ShardEvent, ShardRequest};
@@ -263,21 +263,4 @@ fn the_arrival_of_a_copy_can_be_checked() {
     bench.replica.release();
     bench.apply();
     assert_eq!(bench.ask("ann", Question::Copied(cid)), [Ok(Answer::Done)]);
-}
-
-/// Older programs cannot read the later commands of groups in their log.
-#[test]
-fn commands_of_a_later_level_wait_for_the_upgrade() {
-    let mut bench = Bench::new();
-    let join = || {
-        let call = Box::new(Call::Join(LinkHash([0; 32])));
-        Question::Group { by: user("ann"), call }
-    };
-    assert_eq!(bench.ask("g:club", join()), [Err(Refusal::Upgrading)]);
-    assert!(Refusal::Upgrading.retry());
-    bench.replica.propose(Command::level(2), Origin::Shard).unwrap();
-    bench.replica.release();
-    bench.apply();
-    assert_eq!(bench.ask("g:club", join()), []);
-    assert_eq!(bench.apply(), [Err(Refusal::NotFound)]);
 }

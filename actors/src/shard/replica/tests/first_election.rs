@@ -56,7 +56,7 @@ fn a_late_preferred_replica_does_not_depose_the_leader() {
 #[test]
 fn a_replica_without_a_state_starts_no_first_election() {
     let losses: [fn(&mut Replica); 3] = [Replica::begin_blank, Replica::lose_state, |replica| {
-        replica.discard(State::new(ShardId(0), 1));
+        replica.discard(State::at_floor(ShardId(0), 1));
     }];
     for lose in losses {
         let mut trio = Trio::new();
@@ -69,7 +69,8 @@ fn a_replica_without_a_state_starts_no_first_election() {
 fn a_learner_starts_no_first_election() {
     let members = ConfState::from((vec![1, 2], vec![3]));
     let log = RaftLog::restore(HardState::default(), members, LogPosition::default(), Vec::new());
-    let mut learner = Replica::new(ReplicaId(3), log, State::new(ShardId(0), 1), Pace::default());
+    let mut learner =
+        Replica::new(ReplicaId(3), log, State::at_floor(ShardId(0), 1), Pace::default());
     assert!(!learner.campaign_if_new(|_| true));
 }
 

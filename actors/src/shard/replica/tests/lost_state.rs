@@ -56,8 +56,9 @@ fn replicas_that_have_all_given_up_their_states_can_continue() {
     trio.replicas.iter_mut().for_each(Replica::regain_state);
     trio.tick(40);
     let at = usize::from(trio.leader().unwrap().0) - 1;
+    let before = trio.replicas[at].state().applied();
     trio.raise(at);
-    assert_eq!(trio.replicas[at].state().level(), NEWEST);
+    assert!(trio.replicas[at].state().applied() > before);
 }
 
 #[test]
@@ -76,7 +77,7 @@ fn a_replica_without_state_campaigns_only_if_it_knows_the_members() {
         let members = ConfState::from((voters, Vec::new()));
         let log = RaftLog::restore(hard_state, members, LogPosition::default(), entries.collect());
         let mut replica =
-            Replica::new(ReplicaId(1), log, State::new(ShardId(0), 1), Pace::default());
+            Replica::new(ReplicaId(1), log, State::at_floor(ShardId(0), 1), Pace::default());
         let mut out = Outputs::default();
         replica.lose_state();
         for _ in 0..200 {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, Kind, MessageId, Number, ShardId, Timestamp};
+use crate::level::NEWEST;
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::checkpoint::{self, Loader};
 use crate::message::{Content, Extra, Send};
@@ -54,9 +55,9 @@ impl Disk {
 
 impl Stored {
     /// Returns a shard with these users, each with a device.
-    fn new(level: u8, users: &[&str]) -> Self {
+    fn new(users: &[&str]) -> Self {
         let mut shard = Self { state: State::new(SHARD, 1), disk: Disk::default() };
-        shard.run((2..=level).map(Command::level));
+        shard.run([Command::level(NEWEST)]);
         let connect = Change::Connect { device: phone(), epoch: Epoch::new(BEGIN, 1) };
         shard.run(users.iter().map(|name| Command::Mailbox(user(name), connect.clone())));
         shard
@@ -134,8 +135,8 @@ fn is_repetition(outcomes: &[Outcome]) -> bool {
 }
 
 /// Returns a shard whose only mailbox is on disk, with delivered messages from ann to bob.
-fn filled(level: u8, messages: u64) -> Stored {
-    let mut shard = Stored::new(level, &["bob"]);
+fn filled(messages: u64) -> Stored {
+    let mut shard = Stored::new(&["bob"]);
     shard.run((0..messages).map(|number| append("ann", "bob", number)));
     let acknowledge = Change::Acknowledge { device: phone(), n: Number(messages) };
     let taken = Command::Taken { by: SHARD, upto: messages };
@@ -146,7 +147,7 @@ fn filled(level: u8, messages: u64) -> Stored {
 
 #[test]
 fn a_message_to_a_cold_mailbox_of_100_000_reads_at_most_400_kib() {
-    let mut shard = filled(3, 100_000);
+    let mut shard = filled(100_000);
     for (number, is_known) in [(100_000, false), (54_321, true)] {
         assert_eq!(is_repetition(&shard.run([append("ann", "bob", number)])), is_known);
         let (read, memory) = (shard.disk.bytes_read / 1024, shard.state.weight() / 1024);
@@ -157,23 +158,8 @@ fn a_message_to_a_cold_mailbox_of_100_000_reads_at_most_400_kib() {
 }
 
 #[test]
-fn older_levels_open_whole_and_get_summaries_after_the_rise() {
-    for level in [1, 2] {
-        let mut shard = filled(level, 1_000);
-        assert!(!shard.mailbox("bob", |_| Vec::new()).is_partial());
-        shard.run([Command::level(2), Command::level(3), append("ann", "bob", 1_000)]);
-        shard.evict();
-        assert!(shard.mailbox("bob", |_| Vec::new()).is_partial());
-        assert!(
-            (0..=1_000).all(|number| is_repetition(&shard.run([append("ann", "bob", number)])))
-        );
-        assert!(!shard.mailbox("bob", |_| Vec::new()).is_partial());
-    }
-}
-
-#[test]
 fn a_missing_run_is_damage_unless_its_rows_were_removed() {
-    let mut shard = filled(3, 1_000);
+    let mut shard = filled(1_000);
     let run = shard.mailbox("bob", |_| Vec::new()).runs_on_disk()[0];
     assert_eq!(shard.state.add_run(&user("bob"), run, &[]), Err(BadBytes::Malformed));
     shard.run([Command::Mailbox(user("bob"), Change::Erase)]);

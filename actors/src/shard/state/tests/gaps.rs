@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::scene::*;
 use super::*;
 use crate::ids::{Seq, shard_of};
-use crate::message::gaps::{CHANGES_LEVEL, LEVEL};
+use crate::level::NEWEST;
 use crate::message::keys::tests::entry;
 use crate::message::{Entry, EntryKind, ErasureTarget};
 use crate::packet::{Cost, GetChains, GetExpired, ListReceipts};
@@ -65,7 +65,7 @@ impl Scene {
 
 #[test]
 fn a_receipt_that_passes_expired_group_messages_names_them() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     scene.expire_for_ann();
     assert_eq!((scene.listed("bob", club()), scene.ann_as_seen_by("bob")), (vec![], vec![]));
     for seq in [4, 5] {
@@ -83,7 +83,7 @@ fn a_receipt_that_passes_expired_group_messages_names_them() {
 
 #[test]
 fn level_4_has_no_ranges_and_keeps_no_keys() {
-    let mut scene = Scene::new(LEVEL - 1);
+    let mut scene = Scene::new(4);
     scene.expire_for_ann();
     scene.send("bob", club(), INVITATION);
     scene.visit(&["ann", "cat"]);
@@ -91,9 +91,8 @@ fn level_4_has_no_ranges_and_keeps_no_keys() {
     assert!(!scene.state.knows(&UserId::of_kept_invitations(&user("ann"))));
     scene.begin_chain("old");
     scene.begin_chain("new");
-    assert_eq!(scene.ask(&UserId::of_keys(&user("ann")), GetChains), Err(Refusal::Upgrading));
 
-    scene.run(Command::level(LEVEL), Duration::ZERO);
+    scene.run(Command::level(NEWEST), Duration::ZERO);
     assert!(scene.chains().ended.is_empty());
     let dropped = scene.mailbox("ann").log().low();
     assert_eq!(
@@ -108,7 +107,7 @@ fn level_4_has_no_ranges_and_keeps_no_keys() {
 
 #[test]
 fn a_range_is_hidden_from_blocked_senders_and_its_member_from_later_ones() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     scene.expire_for_ann();
     scene.change(user("ann"), Change::People(people::Call::Block(user("bob"))));
     scene.change(user("dan"), Change::Open { epoch: EPOCH });
@@ -126,7 +125,7 @@ fn a_range_is_hidden_from_blocked_senders_and_its_member_from_later_ones() {
 
 #[test]
 fn a_sender_who_has_left_and_returned_gets_the_earlier_ranges() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     scene.expire_for_ann();
     scene.call("bob", Call::Leave);
     scene.call("ann", Call::Add(vec![user("bob")]));
@@ -137,7 +136,7 @@ fn a_sender_who_has_left_and_returned_gets_the_earlier_ranges() {
 
 #[test]
 fn the_range_of_a_hidden_member_waits_for_her_read_receipt() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     scene.change(user("ann"), Change::People(people::Call::LastSeen(people::Permitted::Contacts)));
     scene.send("bob", club(), TEXT);
     scene.visit(&["cat"]);
@@ -151,7 +150,7 @@ fn the_range_of_a_hidden_member_waits_for_her_read_receipt() {
 
 #[test]
 fn a_message_that_was_read_or_delivered_is_in_no_range() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     for _ in 2..=4 {
         scene.send("bob", club(), TEXT);
     }
@@ -168,7 +167,7 @@ fn a_message_that_was_read_or_delivered_is_in_no_range() {
 
 #[test]
 fn expired_direct_messages_stay_in_the_list_and_in_later_receipts() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     scene.send("bob", with("ann"), TEXT);
     scene.send("bob", with("ann"), TEXT);
     scene.wait(70);
@@ -180,7 +179,7 @@ fn expired_direct_messages_stay_in_the_list_and_in_later_receipts() {
 
 #[test]
 fn a_mailbox_remembers_the_newest_dropped_visible_message_of_each_conversation() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     scene.send("bob", club(), TEXT);
     scene.send("ann", with("bob"), TEXT);
     scene.visit(&["ann", "bob"]);
@@ -207,7 +206,7 @@ fn a_mailbox_remembers_the_newest_dropped_visible_message_of_each_conversation()
 
 #[test]
 fn dropped_erasures_and_group_changes_are_listed_apart_from_messages() {
-    for level in [CHANGES_LEVEL - 1, CHANGES_LEVEL] {
+    for level in [5, NEWEST] {
         let mut scene = Scene::new(level);
         let sent = [with("ann"), club()].map(|to| (scene.send("bob", to.clone(), TEXT), to));
         let before = scene.mailbox("ann").log().head();
@@ -216,8 +215,7 @@ fn dropped_erasures_and_group_changes_are_listed_apart_from_messages() {
         assert_eq!(scene.mailbox("ann").unread(&club()), 1);
         assert_eq!(scene.mailbox("ann").conversations(None, 1)[0].0.newest, before);
         scene.wait(32);
-        let listed =
-            |all: &[Conversation]| if level < CHANGES_LEVEL { vec![] } else { all.to_vec() };
+        let listed = |all: &[Conversation]| if level < 6 { vec![] } else { all.to_vec() };
         assert_eq!(scene.changed("ann", before), listed(&[with("bob"), club()]));
         assert_eq!(scene.changed("bob", before), listed(&[with("ann"), club()]));
         assert_eq!(scene.changed("ann", erased), []);
@@ -231,7 +229,7 @@ fn dropped_erasures_and_group_changes_are_listed_apart_from_messages() {
 
 #[test]
 fn a_disappearance_and_the_erasure_of_a_silent_message_are_no_dropped_changes() {
-    let mut scene = Scene::new(CHANGES_LEVEL);
+    let mut scene = Scene::new(NEWEST);
     let story = scene.send("bob", with("ann"), (".story", "x"));
     let (direct, post) = (scene.send("bob", with("ann"), TEXT), scene.send("bob", club(), TEXT));
     scene.send("ann", with("ann"), TEXT);
@@ -253,7 +251,7 @@ fn a_disappearance_and_the_erasure_of_a_silent_message_are_no_dropped_changes() 
 
 #[test]
 fn an_invitation_outlasts_its_messages_its_sender_and_the_membership() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     scene.send("bob", club(), TEXT);
     scene.send("bob", club(), (".mls", "MESSAGE"));
     assert!(!scene.state.knows(&UserId::of_kept_invitations(&user("ann"))));
@@ -272,7 +270,7 @@ fn an_invitation_outlasts_its_messages_its_sender_and_the_membership() {
 
 #[test]
 fn an_erased_invitation_is_not_kept() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     let kept = scene.send("bob", club(), INVITATION);
     for to in [club(), with("ann")] {
         let mid = scene.send("bob", to.clone(), INVITATION);
@@ -283,7 +281,7 @@ fn an_erased_invitation_is_not_kept() {
 
 #[test]
 fn the_author_pays_for_kept_invitations() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     let copy = Cost::of_copy(INVITATION.0.len() + INVITATION.1.len());
     for (to, copies) in [(with("ann"), 4), (club(), 4 + 8)] {
         scene.send("bob", to, INVITATION);
@@ -302,7 +300,7 @@ fn kept_invitations_are_in_the_shard_of_their_user() {
 
 #[test]
 fn an_ended_chain_outlasts_its_successor_and_the_account() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     let old = vec![scene.begin_chain("old")];
     let new = vec![scene.begin_chain("new")];
     assert_eq!(scene.chains(), keys::Chains { present: new.clone(), ended: vec![old.clone()] });
@@ -320,7 +318,7 @@ fn an_ended_chain_outlasts_its_successor_and_the_account() {
 
 #[test]
 fn the_oldest_ended_chain_makes_room() {
-    let mut scene = Scene::new(LEVEL);
+    let mut scene = Scene::new(NEWEST);
     let chains: Vec<_> = (0..70).map(|at| vec![scene.begin_chain(&format!("d{at}"))]).collect();
     assert_eq!(scene.chains().ended, chains[5..69]);
 }

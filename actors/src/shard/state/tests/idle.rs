@@ -175,7 +175,7 @@ fn mailboxes_from_before_the_schedule_are_loaded_once() {
     let mut shard = Shard::new(2, 40);
     shard.restart();
     shard.acknowledge("u7");
-    assert_eq!(shard.checkpoint().1, 0, "an older program must find no schedule");
+    assert_eq!(shard.checkpoint().1, 0, "this level has no schedule");
     shard.apply(HOUR, vec![Command::level(3)]);
     shard.restart();
     assert_eq!(shard.state.unacknowledged_after(None).count(), 39);

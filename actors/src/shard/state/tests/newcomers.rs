@@ -5,8 +5,9 @@ use std::time::Duration;
 use super::scene::*;
 use super::*;
 use crate::ids::Seq;
+use crate::level::NEWEST;
 use crate::message::EntryKind;
-use crate::message::group::{CONTROL_LEVEL, LinkHash, MEMBERS_MAX, News, Posters};
+use crate::message::group::{LinkHash, MEMBERS_MAX, News, Posters};
 use crate::message::sign_in::Refused;
 use crate::packet::{DescribeGroup, GetExpired, GetGroupLink, ListReceipts};
 
@@ -33,7 +34,7 @@ impl Scene {
 
 #[test]
 fn members_get_one_entry_for_each_change_of_the_link_or_of_control() {
-    let mut scene = Scene::new(CONTROL_LEVEL);
+    let mut scene = Scene::new(NEWEST);
     let control = Call::update([None, None, None], None, Some(Posters::Admins)).unwrap();
     for _repeated in 0..2 {
         scene.open_link();
@@ -50,16 +51,16 @@ fn members_get_one_entry_for_each_change_of_the_link_or_of_control() {
 
 #[test]
 fn level_5_logs_no_change_of_the_link() {
-    let mut scene = Scene::new(CONTROL_LEVEL - 1);
+    let mut scene = Scene::new(5);
     scene.call("ann", Call::Link(Some(LINK)));
     assert_eq!(scene.news(), []);
-    scene.run(Command::level(CONTROL_LEVEL), Duration::ZERO);
+    scene.run(Command::level(NEWEST), Duration::ZERO);
     assert!(!scene.creates_accounts(), "a released link keeps its meaning");
 }
 
 #[test]
 fn a_link_creates_accounts_for_one_full_group_while_its_creator_is_an_admin() {
-    let mut scene = Scene::new(CONTROL_LEVEL);
+    let mut scene = Scene::new(NEWEST);
     scene.open_link();
     let mut group = scene.mailbox("g:club").group().unwrap().clone();
     let now = scene.wall;
@@ -75,7 +76,7 @@ fn a_link_creates_accounts_for_one_full_group_while_its_creator_is_an_admin() {
 
 #[test]
 fn a_message_from_before_all_other_members_counts_as_not_received() {
-    for (level, ranges) in [(CONTROL_LEVEL, vec![(4, 5)]), (CONTROL_LEVEL - 1, vec![])] {
+    for (level, ranges) in [(NEWEST, vec![(4, 5)]), (5, vec![])] {
         let mut scene = Scene::new(level);
         scene.call("bob", Call::Leave);
         scene.call("cat", Call::Leave);
@@ -88,13 +89,13 @@ fn a_message_from_before_all_other_members_counts_as_not_received() {
         let listed = scene.ask(&user("ann"), GetExpired { convs: vec![club()] });
         assert_eq!(pairs(&listed.unwrap()[0]), ranges);
         let members = scene.ask(&club().owner(), ListReceipts { by: user("ann") }).unwrap();
-        assert_eq!(members[1].since, (level == CONTROL_LEVEL).then_some(Seq(6)));
+        assert_eq!(members[1].since, Some(Seq(6)));
     }
 }
 
 #[test]
 fn a_later_member_does_not_change_the_receipt_of_the_earlier_ones() {
-    let mut scene = Scene::new(CONTROL_LEVEL);
+    let mut scene = Scene::new(NEWEST);
     scene.call("cat", Call::Leave);
     scene.send("ann", club(), TEXT);
     scene.call("ann", Call::Add(vec![user("cat")]));

@@ -158,7 +158,7 @@ impl Scene {
         request: R,
     ) -> Result<R::Reply, Refusal> {
         match request.plan(&self.state.view(owner)).map_err(Failure::refusal)? {
-            Plan::Reply(reply) => R::result(Ok(R::answer(reply, self.state.level()))),
+            Plan::Reply(reply) => R::result(Ok(R::answer(reply))),
             Plan::Change(..) => Err(Refusal::Unavailable),
         }
     }

@@ -56,7 +56,7 @@ impl CheckpointProgress {
     }
 
     /// Requests a checkpoint for a repair. It needs no new log entry, which a damaged shard may be
-    /// unable to commit. Below level 3, a resumed transfer relies on a new index.
+    /// unable to commit.
     pub(in crate::shard::worker) const fn force(&mut self) {
         (self.is_requested, self.is_forced) = (true, true);
     }

@@ -39,8 +39,6 @@ pub(super) enum Need {
     Majority,
     /// A change of the nodes ends only when all replicas that stay have caught up.
     Change,
-    /// A linked node does not know pauses.
-    OlderRelease,
 }
 
 /// Consequence of an update.
@@ -80,10 +78,9 @@ impl Pause {
             && match need {
                 Need::None => true,
                 Need::Wait | Need::Election => was_paused,
-                Need::Leadership | Need::Majority | Need::Change | Need::OlderRelease => false,
+                Need::Leadership | Need::Majority | Need::Change => false,
             };
-        let from = if need == Need::OlderRelease { now } else { now + GRACE };
-        let from = self.on_reserve_from.map_or(from, |earlier| earlier.min(from));
+        let from = self.on_reserve_from.unwrap_or(now + GRACE);
         self.on_reserve_from = (!self.is_paused).then_some(from);
         match need {
             Need::Leadership if may_pause => Some(Step::HandOver),
@@ -137,10 +134,5 @@ mod tests {
         assert_eq!(states(&[&election(3)[..], &then].concat()), format!("ppp.{}", "p".repeat(15)));
         let relapse = states(&[&election(3)[..], &election(3), &then].concat());
         assert_eq!(relapse, format!("ppp.ppp...{}p", "r".repeat(12)));
-    }
-
-    #[test]
-    fn beside_an_older_release_messages_are_refused_at_once() {
-        assert_eq!(states(&[(Some(Need::None), 1), (Some(Need::OlderRelease), 2)]), "prr");
     }
 }

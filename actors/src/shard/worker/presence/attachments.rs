@@ -1,6 +1,5 @@
 //! Attachments: proposes the commands for last-seen times (see `features::devices::last_seen`).
 
-use crate::features::devices::last_seen;
 use crate::ids::{SessionId, ShardId, Timestamp, UserId, millis};
 use crate::mailbox::change::Change;
 use crate::shard::replica::Origin;
@@ -10,20 +9,15 @@ use crate::shard::worker::connected_users::Departure;
 use crate::user::rules as user;
 
 impl WorkerCore {
-    /// Handles a sign of life of a session. If the shard stores attachments, only the first one
-    /// causes a command.
+    /// Handles a sign of life of a session. Only the first one causes a command.
     pub(in crate::shard::worker) fn alive(
         &mut self,
         shard: ShardId,
-        term: u64,
         user: UserId,
         session: SessionId,
     ) {
         self.users.mark_alive(&user, session, self.now());
         let Some(device) = self.users.device_of(&user, session) else { return };
-        if !self.stores_attachments(shard) {
-            return self.seen(shard, term, user, device);
-        }
         let until = self.now() + super::SILENT;
         if let Some(hosted) = self.shards.get_mut(&shard) {
             hosted.leader.keep_time_until(until);
@@ -38,16 +32,13 @@ impl WorkerCore {
         &mut self,
         shard: ShardId,
         term: u64,
-        user: UserId,
+        user: &UserId,
         input: user::Input,
     ) {
         if let user::Input::Detach { session, .. } = input {
-            self.users.mark_alive(&user, session, self.now());
+            self.users.mark_alive(user, session, self.now());
         }
-        let last = self.users.send_if_connected(shard, term, &user, input);
-        if let Some(device) = last.filter(|_| !self.stores_attachments(shard)) {
-            self.seen(shard, term, user, device);
-        }
+        self.users.send_if_connected(shard, term, user, input);
         self.store_departures();
     }
 
@@ -55,9 +46,6 @@ impl WorkerCore {
     pub(super) fn store_departures(&mut self) {
         for Departure { user, device, heard } in self.users.take_departures() {
             let shard = self.router.shard_of(&user);
-            if !self.stores_attachments(shard) {
-                continue;
-            }
             let silence = millis(self.now().saturating_sub(heard));
             let seen = Timestamp(self.wall().0.saturating_sub(silence));
             let stays = self.users.sessions_of(&user).iter().any(|(_, other)| *other == device);
@@ -65,10 +53,6 @@ impl WorkerCore {
                 if stays { Change::Attach(device) } else { Change::Detach { device, seen } };
             self.propose_attachment(shard, user, change);
         }
-    }
-
-    pub(super) fn stores_attachments(&self, shard: ShardId) -> bool {
-        self.shards.get(&shard).is_some_and(|it| it.replica.state().level() >= last_seen::LEVEL)
     }
 
     fn propose_attachment(&mut self, shard: ShardId, user: UserId, change: Change) {

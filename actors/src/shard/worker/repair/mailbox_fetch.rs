@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{LEVEL, peers, send};
+use super::{peers, send};
 use crate::ids::{NodeId, ShardId, UserId};
 use crate::mailbox::checkpoint::{Changes, MailboxCopy, key_prefix, owner_of};
 use crate::mutant::{Mutant, is_planted};
@@ -153,8 +153,7 @@ impl WorkerCore {
         let indexes = image.at.index..=state.applied().0;
         let wanted = PageWanted { owner: owner.clone(), indexes, after: None };
         let note = Note::MailboxWanted(wanted.clone());
-        let able = peers(&self.router, replica).filter(|node| self.router.knows_pauses(*node));
-        able.for_each(|to| send(&self.router, to, shard, &note));
+        peers(&self.router, replica).for_each(|to| send(&self.router, to, shard, &note));
         // A slow answer still counts while the replica asks for the same mailbox.
         if fetches.own.as_ref().is_none_or(|fetch| fetch.wanted.owner != *owner) {
             let stage = Stage::Receiving(None, MailboxCopy::default());
@@ -181,7 +180,7 @@ impl WorkerCore {
         let after = match &wanted.after {
             Some((pin, key)) if fetches.pin.is_some_and(|(own, _)| own == *pin) => key.clone(),
             Some(_) => return,
-            None if checkpoints.is_running() || replica.state().level() < LEVEL => return,
+            None if checkpoints.is_running() || replica.state().is_below_floor() => return,
             None if is_planted(Mutant::MixesIndexes) => key_prefix(&wanted.owner),
             None if image.at.index > *wanted.indexes.end() => return,
             None if replica.leaves(&wanted.owner, image.at.index + 1..=*wanted.indexes.start()) => {

@@ -23,7 +23,7 @@ const RECEIVED_KEY_BYTES_MAX: usize = 64 * 1024;
 /// Messages between sender and receiver of a checkpoint, and those of `repair`.
 #[derive(Serialize, Deserialize)]
 pub(in crate::shard::worker) enum Note {
-    /// From the sender: the next keys and values.
+    /// From the previous release, for a shard of an old level: the next keys and values.
     Piece {
         which: TransferId,
         number: u32,
@@ -35,7 +35,7 @@ pub(in crate::shard::worker) enum Note {
     Taken { which: TransferId, pieces: u32 },
     /// From the receiver: the transfer is over, and the checkpoint was either installed or refused.
     Over { which: TransferId, taken: bool },
-    /// From the sender, from level 3 on: like `Piece`, while the shard writes further checkpoints.
+    /// From the sender: like `Piece`, while the shard writes further checkpoints.
     /// A piece can replace and delete the keys of earlier ones.
     LivePiece {
         which: TransferId,
@@ -45,7 +45,7 @@ pub(in crate::shard::worker) enum Note {
         end: Option<(Vec<u8>, Vec<u8>)>,
     },
     /// From a replica with a damaged run: its key, and for a log the entry after which it needs
-    /// more. Releases before 0.6.0 know neither this note nor the next ones.
+    /// more.
     RowsWanted { key: Vec<u8>, after: Number },
     /// The answer: consecutive encoded rows.
     Rows { key: Vec<u8>, rows: Vec<u8> },
@@ -53,8 +53,7 @@ pub(in crate::shard::worker) enum Note {
     Probe(Probe),
     /// To all other replicas: hashes for probes, with the version of the program.
     Samples { version: codec::Version, samples: Vec<Sample> },
-    /// From a replica with an unreadable mailbox. Releases before 0.7.0 know neither this note nor
-    /// the next one.
+    /// From a replica with an unreadable mailbox.
     MailboxWanted(PageWanted),
     /// The answer: the next keys and values of that mailbox.
     Mailbox(Page),

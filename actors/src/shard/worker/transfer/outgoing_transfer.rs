@@ -13,9 +13,6 @@ use crate::ids::ReplicaId;
 use crate::shard::wire;
 use crate::store::{Checkpoint, Chunk, LogStart, Pairs, Replicas, ShardImage};
 
-/// Level from which all nodes know `Note::LivePiece`.
-const LIVE_LEVEL: u8 = 3;
-
 /// Result of the read for a piece.
 #[derive(Debug)]
 pub enum Exported {
@@ -32,8 +29,6 @@ pub(in crate::shard::worker) struct OutgoingTransfer {
     number: u64,
     /// Raft's snapshot message, for the last piece.
     message: Message,
-    /// Whether checkpoints continue during the scan.
-    is_live: bool,
     cursor: Cursor,
     is_reading: bool,
     /// The next piece, encoded and waiting for credit on the link, and whether it is the last.
@@ -42,24 +37,17 @@ pub(in crate::shard::worker) struct OutgoingTransfer {
 
 impl OutgoingTransfer {
     /// Begins a transfer while no checkpoint is being written. `at` is the position of the one on
-    /// disk, and `level` the level of the shard.
-    pub(super) fn new(
-        message: Message,
-        at: LogStart,
-        level: u8,
-        number: u64,
-        now: Duration,
-    ) -> Self {
-        let is_live = level >= LIVE_LEVEL;
-        let serial = if is_live { at.term + number } else { at.term };
+    /// disk.
+    pub(super) fn new(message: Message, at: LogStart, number: u64, now: Duration) -> Self {
+        let serial = at.term + number;
         let id = TransferId { leadership: message.term, index: at.index, serial };
         let (rules, cursor) = (SendRules::new(id, now), Cursor::default());
-        Self { rules, number, message, is_live, cursor, is_reading: false, ready: None }
+        Self { rules, number, message, cursor, is_reading: false, ready: None }
     }
 
     /// Whether the shard must begin no checkpoint.
     pub(in crate::shard::worker) fn pauses_checkpoints(&self) -> bool {
-        !self.is_live || self.cursor.pauses_checkpoints()
+        self.cursor.pauses_checkpoints()
     }
 
     /// Notes the keys of a checkpoint before it is written.
@@ -107,10 +95,7 @@ impl OutgoingTransfer {
         let (which, number) = (self.id(), self.rules.pieces_sent());
         let is_last = self.cursor.is_complete();
         let end = is_last.then(|| self.end(image));
-        let piece = match self.is_live {
-            true => Note::LivePiece { which, number, pairs, deletes, end },
-            false => Note::Piece { which, number, pairs, end },
-        };
+        let piece = Note::LivePiece { which, number, pairs, deletes, end };
         self.ready = Some((codec::seal(VERSION, &piece).into(), is_last));
     }
 

@@ -21,24 +21,22 @@ struct Bench {
     received: BTreeMap<Vec<u8>, Vec<u8>>,
     /// Index in the last piece.
     installed: Option<u64>,
-    live_pieces: usize,
 }
 
 impl Bench {
-    fn new(level: u8) -> Self {
+    fn new() -> Self {
         let mut message = Message { to: 2, from: 1, term: 1, ..Message::default() };
         message.set_msg_type(MessageType::MsgSnapshot);
         let at = LogStart { index: 1, term: 1 };
         let replicas = Replicas { voters: vec![1, 2], learners: Vec::new() };
         Self {
-            transfer: OutgoingTransfer::new(message, at, level, 1, Duration::ZERO),
+            transfer: OutgoingTransfer::new(message, at, 1, Duration::ZERO),
             image: ShardImage { at, replicas, ..ShardImage::default() },
             disk: (0..KEYS).map(|key| (vec![key], vec![0])).collect(),
             writing: None,
             read: None,
             received: BTreeMap::new(),
             installed: None,
-            live_pieces: 0,
         }
     }
 
@@ -74,9 +72,7 @@ impl Bench {
         self.transfer.end_read(read, self.image.clone());
         let note = codec::open(VERSION, &self.transfer.ready_piece().unwrap()).unwrap();
         let (number, pairs, end) = match note {
-            Note::Piece { number, pairs, end, .. } => (number, pairs, end),
             Note::LivePiece { number, pairs, deletes, end, .. } => {
-                self.live_pieces += 1;
                 self.received.retain(|key, _| !deletes.contains(key));
                 (number, pairs, end)
             }
@@ -118,17 +114,9 @@ impl Bench {
 
 #[test]
 fn checkpoints_continue_during_a_transfer() {
-    let mut bench = Bench::new(3);
+    let mut bench = Bench::new();
     bench.finish();
     assert!(bench.image.at.index > 5, "{:?}", bench.image.at);
-}
-
-#[test]
-fn below_level_3_a_transfer_has_the_old_form() {
-    let mut bench = Bench::new(2);
-    bench.finish();
-    assert_eq!((bench.installed, bench.live_pieces), (Some(1), 0));
-    assert_eq!(bench.transfer.id(), TransferId { leadership: 1, index: 1, serial: 1 });
 }
 
 #[test]
@@ -149,7 +137,7 @@ proptest! {
     fn the_receiver_gets_exactly_the_newest_checkpoint(
         steps in prop::collection::vec(prop::option::of((0..=KEYS, 0..=KEYS)), 0..120),
     ) {
-        let mut bench = Bench::new(3);
+        let mut bench = Bench::new();
         for step in steps {
             match step {
                 Some((put, delete)) => bench.write(put, delete),

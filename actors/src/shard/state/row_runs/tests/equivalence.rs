@@ -152,7 +152,7 @@ proptest! {
     ) {
         checkpoint::set_run_rows(Some(run_rows));
         let [mut whole, mut partial] = [true, false].map(|loads_whole| {
-            let mut shard = Stored::new(3, USERS);
+            let mut shard = Stored::new(USERS);
             shard.disk.loads_whole = loads_whole;
             let create = Call::Create { title: "Club".into(), members: everybody() };
             shard.run([policy(20), call("ann", create)]);

@@ -38,7 +38,7 @@ fn advance(replica: &mut Replica) -> Outputs {
 #[test]
 fn a_waiting_entry_starts_a_limited_number_of_loads_for_later_entries() {
     let names: Vec<String> = (0..40).map(|number| format!("user{number}")).collect();
-    let mut shard = Stored::new(3, &names.iter().map(String::as_str).collect::<Vec<_>>());
+    let mut shard = Stored::new(&names.iter().map(String::as_str).collect::<Vec<_>>());
     shard.evict();
     let mut replica = elected(shard.state);
     let mut loads = BTreeMap::new();
@@ -57,7 +57,7 @@ fn a_waiting_entry_starts_a_limited_number_of_loads_for_later_entries() {
 
 #[test]
 fn eviction_leaves_a_waiting_entry_the_mailboxes_that_it_already_has() {
-    let mut shard = Stored::new(3, &["ann", "bob", "eve"]);
+    let mut shard = Stored::new(&["ann", "bob", "eve"]);
     shard.evict();
     let mut replica = elected(shard.state);
     for name in ["ann", "bob"] {
@@ -74,7 +74,7 @@ fn eviction_leaves_a_waiting_entry_the_mailboxes_that_it_already_has() {
 
 #[test]
 fn a_repetition_waits_for_its_run_and_no_message_overtakes_it() {
-    let Stored { state, mut disk } = filled(3, 1_000);
+    let Stored { state, mut disk } = filled(1_000);
     let (bob, mut replica) = (user("bob"), elected(state));
     disk.load(replica.state_mut(), &bob);
     let mut leader = ShardLeader::new(1, Quota::default(), Policy::default());
