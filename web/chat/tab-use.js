@@ -39,6 +39,7 @@ export async function countTabsInUse() {
  *
  * @param {() => Promise<Tab>} readTab
  * @param {() => Promise<(() => void) | undefined>} findUpdate Returns the function that applies an update, if there is one.
+ * @returns Function to call when work may have begun. Other tabs must learn of it before the next check of this one.
  */
 export function updateWhenUnused(readTab, findUpdate) {
   /** @type {(() => Promise<unknown>) | undefined} */
@@ -65,6 +66,9 @@ export function updateWhenUnused(readTab, findUpdate) {
   };
   document.addEventListener("visibilitychange", restart);
   restart();
+  return async () => {
+    if (!release && hasWork(await readTab())) release ??= holdLock();
+  };
 }
 
 /** Takes the lock. Returns a function that resolves when it has released it. */

@@ -30,7 +30,12 @@ export async function registerServiceWorker(chat) {
   const client = /** @type {Client} */ (chat);
   const reload = () => void reloadWhenIdle(client);
   watchUnsent(client);
-  updateWhenUnused(() => readTab(client), updateFinder(chat, reload));
+  const noteWork = updateWhenUnused(() => readTab(client), updateFinder(chat, reload));
+  // Other devices can give a hidden tab work.
+  requests.subscribe(noteWork);
+  encryption.subscribe((running) => {
+    for (const part of [running?.device, running?.earlier, running?.backup]) part?.subscribe(noteWork);
+  });
   // Safari keeps a page that was left in memory. It has lost its locks, and has missed the notices of other tabs.
   addEventListener("pageshow", ({ persisted }) => persisted && reload());
   const { serviceWorker } = navigator;

@@ -8,7 +8,7 @@ import { filesOf } from "../../client/media/files.js";
 
 globalThis.window ??= globalThis;
 globalThis.navigator ??= {};
-const { updateWhenUnused } = await import("../tab-use.js");
+const { countTabsInUse, updateWhenUnused } = await import("../tab-use.js");
 const { beginBusy } = await import("../ui/busy-tabs.js");
 const { updateFinder } = await import("../update-finder.js");
 
@@ -37,7 +37,7 @@ function openTab(mock) {
   globalThis.document = Object.assign(new EventTarget(), { hidden: true, querySelector: () => null });
   const tab = unusedTab();
   let isApplied = false;
-  updateWhenUnused(
+  const noteWork = updateWhenUnused(
     async () => tab,
     async () => () => (isApplied = true),
   );
@@ -46,7 +46,7 @@ function openTab(mock) {
     await settle();
     return isApplied;
   };
-  return { tab, pass };
+  return { tab, pass, noteWork };
 }
 
 function setHidden(hidden) {
@@ -83,6 +83,16 @@ for (const [name, begin] of Object.entries(WORK))
     document.querySelector = () => null;
     assert.equal(await pass(), true);
   });
+
+test("other tabs learn at once of work that an unused tab has got", async ({ mock }) => {
+  const { tab, pass, noteWork } = openTab(mock);
+  await pass();
+  await noteWork();
+  assert.equal(await countTabsInUse(), 0);
+  tab.requests = [{ device: "phone" }];
+  await noteWork();
+  assert.equal(await countTabsInUse(), 1);
+});
 
 test("an update waits for a call, upload, recording, import, export or recovery code of this tab", async ({ mock }) => {
   const { pass } = openTab(mock);
