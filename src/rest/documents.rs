@@ -99,12 +99,6 @@ impl Documents {
 )]
 struct Common;
 
-/// Returns the OpenAPI document of all calls of this module.
-#[must_use]
-pub fn openapi() -> Value {
-    openapi_with(utoipa::openapi::OpenApi::default())
-}
-
 /// Returns the OpenAPI document of all calls of this module and of another service.
 pub(crate) fn openapi_with(others: utoipa::openapi::OpenApi) -> Value {
     let mut all = Common::openapi();

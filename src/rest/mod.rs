@@ -68,7 +68,6 @@ pub use crate::http::{
     ConnectionLimit, ConnectionPermit, ListenerStage as Listening, Peer, ServerSettings,
     TrustedProxies, bind, bind_for_files, serve,
 };
-pub use documents::openapi;
 pub use invitations::{InvitationList, InvitationState, InvitationSummary, InvitedGroup};
 pub use links::NewLink;
 pub use reports::forms::{ReportDetails, ReportSummary, ReportedMessage};

@@ -161,12 +161,6 @@ impl Facts {
         self.0.contains_key(&field.number)
     }
 
-    /// Returns whether these facts are only the periodic report of progress.
-    #[must_use]
-    pub fn is_progress(&self) -> bool {
-        self.0.len() == 1 && self.has(CONFIRMED)
-    }
-
     /// Returns whether these facts are only a periodic report of progress or fitness.
     #[must_use]
     pub fn is_periodic(&self) -> bool {

@@ -99,7 +99,7 @@ impl HistoryFilter {
     /// Limits the filter to entries up to `head`. An answer names the head of the log at the start
     /// of the search, so it must not contain newer entries.
     #[must_use]
-    pub fn as_of(mut self, head: Number) -> Self {
+    pub fn up_to(mut self, head: Number) -> Self {
         let end = head.next();
         self.before = Some(self.before.map_or(end, |before| before.min(end)));
         self

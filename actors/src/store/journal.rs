@@ -253,12 +253,6 @@ impl Journal {
         }
     }
 
-    /// Returns the size of submitted entries that are not on disk yet, in bytes.
-    #[must_use]
-    pub fn waiting_bytes(&self) -> u64 {
-        self.0.pulse.waiting_bytes()
-    }
-
     /// Returns the shards whose old entries keep old files in use. A checkpoint and a compaction
     /// free them.
     #[must_use]

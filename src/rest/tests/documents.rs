@@ -18,7 +18,7 @@ fn whole_document() -> ApiDocument {
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE"];
 
 fn openapi_document() -> ApiDocument {
-    ApiDocument::new(crate::rest::openapi())
+    ApiDocument::new(super::openapi())
 }
 
 /// Returns the paths of the router. `axum` shows them only in its debug output.
@@ -142,8 +142,7 @@ fn the_group_of_the_examples_is_the_one_they_create() {
     let (alice, cid) = (UserId::parse("alice").unwrap(), Cid::parse("holidays").unwrap());
     let group = GroupId::made_by(&alice, &cid).to_string();
     let shown =
-        crate::rest::openapi()["paths"]["/v1/groups/{group}"]["get"]["parameters"][0]["example"]
-            .clone();
+        super::openapi()["paths"]["/v1/groups/{group}"]["get"]["parameters"][0]["example"].clone();
     assert_eq!(shown, group);
 }
 

@@ -50,6 +50,11 @@ use crate::accounts::tests::{done, reply};
 use crate::auth::Tokens;
 use crate::config::Config;
 
+/// Returns the OpenAPI document without the calls of other services.
+fn openapi() -> Value {
+    super::openapi_with(utoipa::openapi::OpenApi::default())
+}
+
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
 /// Simulated shard leaders: accounts in a map, and one answer to all messages.
@@ -328,7 +333,7 @@ fn stage_with(backend: FakeBackend, change: impl Fn(&mut Config)) -> Stage {
     });
     let document = Bytes::from_static(br#"{"servers": {"node": {"host": "", "protocol": ""}}}"#);
     let sockets = Sockets { upgrade, document };
-    let services = Services { routes: Router::new(), openapi: super::openapi() };
+    let services = Services { routes: Router::new(), openapi: openapi() };
     let router = router(Arc::clone(&rest), Arc::new(|| Ok(())), sockets, services);
     Stage { router, rest, backend, token }
 }
@@ -348,7 +353,7 @@ struct Reply {
 impl Stage {
     /// Sends a request and checks the answer against the OpenAPI document.
     async fn ask(&self, request: Request<Body>) -> Reply {
-        static API: LazyLock<ApiDocument> = LazyLock::new(|| ApiDocument::new(super::openapi()));
+        static API: LazyLock<ApiDocument> = LazyLock::new(|| ApiDocument::new(openapi()));
         let (method, target) = (request.method().to_string(), request.uri().to_string());
         let reply = self.ask_of(self.router.clone(), request).await;
         let kind = reply.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());

@@ -374,8 +374,8 @@ fn a_search_ignores_entries_after_its_start() {
     fill(&mut bench);
     let head = bench.mailbox.log.head();
     let all = HistoryFilter { after: Some(Number(0)), limit: 200, ..HistoryFilter::default() }
-        .as_of(head);
-    let few = HistoryFilter { before: Some(Number(3)), ..all.clone() }.as_of(head);
+        .up_to(head);
+    let few = HistoryFilter { before: Some(Number(3)), ..all.clone() }.up_to(head);
     fill(&mut bench);
     assert_eq!(bench.found(&all).last(), Some(&head));
     assert_eq!(bench.found(&few).last(), Some(&Number(2)));

@@ -347,7 +347,7 @@ fn single(run: &[Entry], n: Number) -> Option<Entry> {
 }
 
 fn messages(wanted: HistoryFilter, mailbox: &Mailbox, erasure: Option<ErasureRequest>) -> Query {
-    let mut wanted = Box::new(wanted.as_of(mailbox.log().head()));
+    let mut wanted = Box::new(wanted.up_to(mailbox.log().head()));
     wanted.limit = wanted.limit.clamp(1, LIMIT_MAX);
     Query::Messages { wanted, rounds: 0, searched: None, found: Vec::new(), erasure }
 }

@@ -69,12 +69,6 @@ impl Replica {
         !self.pending.is_empty() && !self.released
     }
 
-    /// Whether deferred commands should be proposed soon.
-    #[must_use]
-    pub const fn is_urgent(&self) -> bool {
-        matches!(self.urgency, Urgency::Urgent) && self.has_deferred()
-    }
-
     /// Returns the highest urgency of the pending commands.
     pub(crate) const fn urgency(&self) -> Urgency {
         self.urgency

@@ -85,7 +85,7 @@ fn submissions_are_answered_in_order() {
     }
     journal.close();
     assert_eq!(*seen.lock().unwrap(), (1..=500).collect::<Vec<_>>());
-    assert_eq!(journal.waiting_bytes(), 0);
+    assert_eq!(journal.stats().waiting_bytes, 0);
     assert!(journal.stats().batches < 500, "no records shared a flush: {:?}", journal.stats());
 }
 
