@@ -2,7 +2,7 @@
 
 /** Part of the user's account that has changed. */
 export type AccountChange = {
-  /** The part to request again. */
+  /** Part of the account to reload. */
   what: AccountPart;
 };
 
@@ -11,25 +11,25 @@ export type AccountPart = "profile" | "settings" | "blocked" | "devices" | "cont
 
 /** Position up to which the client has stored the log. */
 export type AckRequest = {
-  /** Number of the newest entry that the client has stored. */
+  /** Number of the newest stored entry. */
   n: number;
 };
 
 /** Attention of the client. */
 export type AttentionRequest = {
-  /** Whether a person attends to the client. */
+  /** Whether the user is actively using the client. */
   attended: boolean;
 };
 
 /** Access token, device name and position of a client that logs in. */
 export type AuthRequest = {
-  /** Whether a person attends to the client. With this field, the client must report its attention by `attention`, and confirm urgent signals by `signal.confirm`. */
+  /** Whether the user is actively using the client. A client that sets this field must also send `attention` and `signal.confirm`. */
   attended?: boolean | null;
-  /** Name of the client's device. Each device of a user needs its own name. */
+  /** Name of the client's device, unique among the user's devices. */
   device: DeviceId;
-  /** Maximum time between two frames of the client, in milliseconds. Replaces the value from the event `hello`. */
+  /** Heartbeat interval, in milliseconds. Overrides the value in `hello`. */
   heartbeat_ms?: number | null;
-  /** Position up to which the client has stored the log. Without a position, delivery continues after the last entry that this device has acknowledged. */
+  /** Stored position in the log. By default, delivery resumes after the device's last acknowledged entry. */
   resume?: LogPosition | null;
   /** Access token from `/v1/register`, `/v1/login`, `/v1/token` or the operator's external issuer. */
   token: string;
@@ -37,21 +37,21 @@ export type AuthRequest = {
 
 /** Identity of the client, and position at which delivery starts. */
 export type AuthResponse = {
-  /** Time for which a report of attention lasts, in milliseconds. Missing if the client has sent no report, or if the node is too old for them. */
+  /** Lifetime of an attention report, in milliseconds. Missing if the client sent no report, or the node does not support them. */
   attention_ms?: number;
-  /** Name of the client's device, from the request. */
+  /** Name of the device, from the request. */
   device: DeviceId;
   /** Epoch of the user's log. Send the value in `resume` at the next login. */
   epoch: Epoch;
-  /** Number of the newest entry in the user's log. The event `caught_up` follows after this entry. */
+  /** Number of the newest entry in the log. `caught_up` follows this entry. */
   head: number;
-  /** Maximum time between two frames of the client, in milliseconds. The server closes the connection after three times this time without a frame. */
+  /** Heartbeat interval, in milliseconds. The server closes the connection after three intervals without a frame. */
   heartbeat_ms: number;
-  /** Number of the entry after which delivery starts: event `n + 1` comes next. */
+  /** Position after which delivery starts: event `n + 1` comes next. */
   n: number;
-  /** Reason why the log lacks entries that the client has not received. Missing if the log has all of them. */
+  /** Why the client has missed entries that the log no longer has. Missing otherwise. */
   reason?: ResetReason;
-  /** Whether delivery continues at the position in `resume`. Always `false` without `resume`. */
+  /** Whether delivery continues at `resume`. Always `false` without `resume`. */
   resumed: boolean;
   /** Name of the user, from the access token. */
   user: UserId;
@@ -65,13 +65,13 @@ export type BlockedUsersResponse = {
 
 /** End of the entries that were waiting when the client logged in. */
 export type CatchUpPosition = {
-  /** Number of the newest entry that the client has received. */
+  /** Number of the newest entry sent to the client. */
   n: number;
 };
 
 /** Nodes of the cluster. */
 export type ClusterNodes = {
-  /** Client addresses of all nodes, also of those that are down at present. */
+  /** URLs of all nodes, including those that are down. */
   urls: string[];
 };
 
@@ -83,15 +83,15 @@ export type ConfirmSignalRequest = {
 
 /** Server version, and limits of the connection. */
 export type ConnectionLimits = {
-  /** Time in which the client must authenticate, in milliseconds. Default: 10,000. */
+  /** Deadline for `auth`, in milliseconds. Default: 10,000. */
   auth_deadline_ms: number;
-  /** Maximum size of a frame that the client sends, in bytes. Default: 262,144. */
+  /** Maximum size of a client's frame, in bytes. Default: 262,144. */
   frame_bytes_max: number;
-  /** Maximum time between two frames of the client, in milliseconds, unless `auth` requests another one. Default: 5,000. The server closes the connection after three times this time without a frame. */
+  /** Heartbeat interval, in milliseconds, unless `auth` overrides it. Default: 5,000. The server closes the connection after three intervals without a frame. */
   heartbeat_ms: number;
   /** Name of the node that serves this connection. */
   node: string;
-  /** Client addresses of the nodes that are up, for later connections. The first one is the node that serves this connection. */
+  /** URLs of the nodes that are up, for failover. The first is this node. */
   nodes: string[];
   /** Version of the WebSocket protocol: 1. */
   protocol: number;
@@ -99,7 +99,7 @@ export type ConnectionLimits = {
   server: string;
   /** Current time of the node, in milliseconds since the Unix epoch. */
   server_time_ms: number;
-  /** Maximum number of numbered events without acknowledgement. Default: 256. The server sends no further ones until the client sends `ack`. */
+  /** Maximum number of unacknowledged events, at which delivery pauses. Default: 256. */
   window: number;
 };
 
@@ -108,9 +108,9 @@ export type ConversationId = string;
 
 /** Title, members and `cid` of a new group. */
 export type CreateGroupRequest = {
-  /** Id that makes a retry safe: the same request returns the same group. Each group of a user needs its own id. */
+  /** Idempotency key, unique among the caller's groups. A retry returns the same group. */
   cid: IdempotencyKey;
-  /** Initial members besides the caller, who always becomes a member. A group has at most 1,024 members. */
+  /** Initial members besides the caller. A group has at most 1,024 members. */
   members?: UserId[] | null;
   /** Title of the group. */
   title: GroupTitle;
@@ -118,25 +118,25 @@ export type CreateGroupRequest = {
 
 /** Id of the created group. */
 export type CreateGroupResponse = {
-  /** Id of the group. `g:` and this id together name the group's conversation. */
+  /** Id of the group. Its conversation is `g:<group>`. */
   group: GroupId;
 };
 
 /** Name of a device, unique among the devices of one user: 1 to 32 letters, digits, `.`, `_` and `-`. */
 export type DeviceId = string;
 
-/** Name of a device for people, such as "Firefox on Linux": at most 64 bytes, with a visible character. */
+/** Display name of a device, such as "Firefox on Linux": at most 64 bytes, with a visible character. */
 export type DeviceLabel = string;
 
 /** Signal of a device. */
 export type DeviceSignal = {
   /** Content. */
   body: string;
-  /** Conversation that the signal belongs to: `u:<from>` or `g:<group>`. */
+  /** Conversation: `u:<from>` or `g:<group>`. */
   conv: ConversationId;
-  /** Device that has sent the signal. */
+  /** Sending device. */
   device: DeviceId;
-  /** User who has sent the signal. */
+  /** Sending user. */
   from: UserId;
   /** Id of an urgent signal, for `signal.confirm`. Only for clients that report their attention. */
   ring?: string;
@@ -152,7 +152,7 @@ export type DeviceStatus = {
   current: boolean;
   /** Name of the device. */
   device: DeviceId;
-  /** Name of the device for people. Missing if no login has given one. */
+  /** Display name of the device, if a login has set one. */
   label?: DeviceLabel;
   /** Time of the device's last activity, in milliseconds since the Unix epoch. */
   last_seen_ms: number;
@@ -175,7 +175,7 @@ export type Epoch = string;
 
 /** Message to erase for everyone. */
 export type EraseMessageRequest = {
-  /** Conversation that the message belongs to. */
+  /** Conversation of the message. */
   conv: ConversationId;
   /** Id of the message. */
   mid: MessageId;
@@ -183,11 +183,11 @@ export type EraseMessageRequest = {
 
 /** Message that was erased for everyone. */
 export type ErasedMessage = {
-  /** Conversation that the message belongs to. */
+  /** Conversation of the message. */
   conv: ConversationId;
   /** Id of the message. */
   mid: MessageId;
-  /** Number of the message: in the order of messages from its sender to its recipient, or in the order of the group. */
+  /** Sequence number among the sender's messages to the recipient, or in the group. */
   seq: number;
 };
 
@@ -196,11 +196,11 @@ export type ErrorCode = "bad_request" | "unknown_op" | "unauthenticated" | "forb
 
 /** Message that was deleted before delivery. */
 export type ExpiredMessage = {
-  /** Conversation that the message belongs to. */
+  /** Conversation of the message. */
   conv: ConversationId;
-  /** Id of the message. Only zeros for a received group message that the cluster has lost. */
+  /** Id of the message. All zeros for a received group message that the cluster has lost. */
   mid: MessageId;
-  /** Number of the message: in the order of messages from this user to the recipient, or in the order of the group. */
+  /** Sequence number among the user's messages to the recipient, or in the group. */
   seq: number;
 };
 
@@ -312,17 +312,17 @@ export type GroupChange = {
 
 /** Group with its members. */
 export type GroupDetails = {
-  /** `admins` if only admins can set timers, pin messages and start calls. Missing otherwise. `"post":"admins"` implies it. */
+  /** Present as `admins` if only admins can set timers, pin messages and start calls. Implied by `"post":"admins"`. */
   control?: GroupPosters;
   /** Number of members. */
   count: number;
   /** Creation time of the group, in milliseconds since the Unix epoch. */
   created_at: number;
-  /** `true` if the group has had an end-to-end encrypted message, of the kind `mls` or `.mls`. Missing otherwise. */
+  /** Present as `true` once the group has had an encrypted message (kind `mls` or `.mls`). */
   encrypted?: boolean;
   /** Id of the group. */
   group: GroupId;
-  /** Icon of the group, for example the address of a picture. Missing if the group has none. */
+  /** Icon of the group, such as a picture's URL, if set. */
   icon?: string;
   /** Whether users can join by a link. */
   link: boolean;
@@ -330,7 +330,7 @@ export type GroupDetails = {
   members: GroupMember[];
   /** Members who can post. */
   post: GroupPosters;
-  /** Status text of the group. Missing if the group has none. */
+  /** Status text of the group, if set. */
   status?: string;
   /** Title of the group. */
   title: string;
@@ -339,25 +339,25 @@ export type GroupDetails = {
 /** Id of a group: 1 to 64 letters, digits, `.`, `_` and `-`. The answer to creating a group has it. Requests can also name the group as `g:` and this id. */
 export type GroupId = string;
 
-/** Group whose link is created or ended. */
+/** Group whose link is created or revoked. */
 export type GroupLinkRequest = {
   /** Id of the group. */
   group: GroupId;
-  /** `true` to create a link, `false` to end it. */
+  /** `true` creates a link, `false` revokes it. */
   on: boolean;
 };
 
-/** Link by which users can join a group. Empty after the end of a link. */
+/** Join link of a group. Empty if the link was revoked. */
 export type GroupLinkResponse = {
   /** Secret of the link. Missing if `on` is `false`. */
   secret?: string;
-  /** Address with the secret, to share with other people. Missing unless the operator has set `[http] group_link_url`. */
+  /** Shareable URL with the secret. Requires `[http] group_link_url`. */
   url?: string;
 };
 
 /** Member of a group. */
 export type GroupMember = {
-  /** Display name from the member's profile. Missing if the member has none, or if the profile could not be read in time. */
+  /** Display name of the member. Missing if unset, or if the profile lookup timed out. */
   name?: string;
   /** Role of the member in the group. */
   role: MemberRole;
@@ -380,7 +380,7 @@ export type GroupPosters = "all" | "admins";
 export type GroupReceiptsRequest = {
   /** Conversation of the group: `g:<group>`. */
   conv: ConversationId;
-  /** Number of a message. Has no effect: the reply always has the positions of all members. */
+  /** Ignored. */
   seq?: number | null;
 };
 
@@ -415,7 +415,7 @@ export type GroupsResponse = {
   groups: GroupSummary[];
 };
 
-/** Id that the client chooses for a new message or a new group: 1 to 64 letters, digits, `_` and `-`. */
+/** Idempotency key that the client chooses for a new message or a new group: 1 to 64 letters, digits, `_` and `-`. */
 export type IdempotencyKey = string;
 
 /** Secret of a group's link. */
@@ -429,11 +429,11 @@ export type LastSeenVisibility = "everyone" | "contacts" | "nobody";
 
 /** Position in the user's log. */
 export type LogPosition = {
-  /** Epoch of the log that `n` belongs to, from the reply to `auth`. An unknown epoch starts delivery again with the oldest stored entry. */
+  /** Epoch that `n` belongs to, from the reply to `auth`. With an unknown epoch, delivery restarts at the oldest entry. */
   epoch: string;
-  /** Field `mark` of the event `n`. With the mark, the server detects a rollback of its data, and answers as for an unknown epoch. */
+  /** `mark` of the event `n`. Lets the server detect a rollback of its data. */
   mark?: number | null;
-  /** Number of the newest entry that the client has stored. Acknowledges all entries up to and including this number. */
+  /** Number of the newest stored entry. Acts as an `ack`. */
   n: number;
 };
 
@@ -441,19 +441,19 @@ export type LogPosition = {
 export type MarkReadRequest = {
   /** Conversation that the user has read. */
   conv: ConversationId;
-  /** `seq` of the newest message that the user has read. Covers all earlier ones. In a conversation of two, this is the number of the *other* user's message. */
+  /** `seq` of the newest message read, which covers all earlier ones. In a direct conversation, use the `seq` of the *other* user's message. */
   seq: number;
 };
 
 /** Delivery and read position of a group member. */
 export type MemberReceipt = {
-  /** Highest `seq` such that all messages up to and including it have reached a device of the member. */
+  /** `seq` up to which all messages have reached a device of the member. */
   delivered: number;
-  /** Ranges of messages that the member never received, although `delivered` and `read` pass them. Missing if there are none. */
+  /** Ranges of messages that expired before the member received them, if any. */
   expired?: ExpiredRange[];
-  /** Highest `seq` such that the member has read all messages up to and including it. */
+  /** `seq` up to which the member has read all messages. */
   read: number;
-  /** `seq` of the event that added the member, who has got no earlier message. Missing below level 6. */
+  /** `seq` of the event that added the member. Missing until a cluster upgrade is complete. */
   since?: number;
   /** User name of the member. */
   user: UserId;
@@ -466,27 +466,27 @@ export type MemberRole = "admin" | "member";
 export type Message = {
   /** Time at which the server accepted the message, in milliseconds since the Unix epoch. */
   at: number;
-  /** Content of the message. Missing if the message is erased. */
+  /** Content of the message. Missing if erased. */
   body?: MessageBody;
-  /** Additional data of the sender's client. Missing if the sender added none. */
+  /** Metadata from the sender's client, if any. */
   client?: {};
-  /** Conversation that the message belongs to. */
+  /** Conversation of the message. */
   conv: ConversationId;
-  /** Device that sent the message. `http` for messages sent over HTTP. */
+  /** Sending device, or `http` for messages sent over HTTP. */
   device: DeviceId;
-  /** `true` if the message was erased, or has disappeared. Missing otherwise. */
+  /** Present as `true` if the message was erased or has disappeared. */
   erased?: boolean;
   /** User who sent the message. */
   from: UserId;
-  /** Type of the body, such as `text`. Missing if the message is erased. */
+  /** Type of the body, such as `text`. Missing if erased. */
   kind?: MessageKind;
   /** Id of the message. */
   mid: MessageId;
-  /** Id of the message that this message replies to. Missing if the message is no reply. */
+  /** Id of the message being replied to, if any. */
   reply_to?: MessageId;
-  /** Number of the message: in the order of messages from its sender to this user, or in the order of the group. */
+  /** Sequence number among the sender's messages to this user, or in the group. */
   seq: number;
-  /** Time after `at` at which the message disappears, in seconds. Missing if it does not. */
+  /** Lifetime of a disappearing message, in seconds after `at`. */
   ttl_s?: number;
 };
 
@@ -504,7 +504,7 @@ export type NoContent = {};
 
 /** Optional acknowledgement. */
 export type PingRequest = {
-  /** Number of the newest entry that the client has stored. Has the same effect as `ack`. */
+  /** Number of the newest stored entry. Acts as an `ack`. */
   n?: number | null;
 };
 
@@ -524,21 +524,21 @@ export type PresenceResponse = {
 
 /** New profile values. Missing fields keep their value; an empty object changes nothing. */
 export type ProfileRequest = {
-  /** Description: at most 512 bytes. An empty string removes the description. */
+  /** Description: at most 512 bytes. An empty string removes it. */
   about?: string | null;
-  /** Avatar, for example the address of a picture: at most 1 KiB. The server does not interpret the value. An empty string removes the avatar. */
+  /** Avatar, such as a picture's URL: at most 1 KiB, opaque to the server. An empty string removes it. */
   avatar?: string | null;
-  /** Display name: at most 128 bytes, not blank. An empty string removes the display name. */
+  /** Display name: at most 128 bytes, not blank. An empty string removes it. */
   name?: string | null;
 };
 
 /** Profile of the caller. */
 export type ProfileResponse = {
-  /** Description. Missing if the caller has none. */
+  /** Description, if set. */
   about?: string;
-  /** Avatar, for example the address of a picture. Missing if the caller has none. */
+  /** Avatar, if set. */
   avatar?: string;
-  /** Display name. Missing if the caller has none. */
+  /** Display name, if set. */
   name?: string;
 };
 
@@ -552,7 +552,7 @@ export type ProfileVersion = {
 
 /** Range of log entries to send again. */
 export type PullRequest = {
-  /** Number of the entry before the first requested entry; 0 for the start of the log. */
+  /** Number of the entry before the first one requested, or 0 for the start of the log. */
   after: number;
   /** Maximum number of entries, 1 to 256. Default: 256. */
   limit?: number | null;
@@ -570,15 +570,15 @@ export type ReadPosition = {
 export type Receipt = {
   /** Time of the change, in milliseconds since the Unix epoch. */
   at: number;
-  /** User who received or read the messages. Missing in a group, where the positions cover all other members. */
+  /** User who received or read the messages. Missing in a group. */
   by?: UserId;
-  /** Conversation that the positions belong to. */
+  /** Conversation of the receipt. */
   conv: ConversationId;
-  /** Highest `seq` such that the user's messages up to and including it are on a device of the recipient. In a group: of all other members. */
+  /** `seq` up to which the user's messages have reached the recipient, or all other members of a group. */
   delivered: number;
-  /** Ranges in which a recipient never received the user's messages, although `delivered` and `read` may pass them. Missing if there are none. */
+  /** Ranges of the user's messages that expired before a recipient received them, if any. */
   expired?: ExpiredRange[];
-  /** Highest `seq` such that the user's messages up to and including it are read. In a group: by all other members. */
+  /** `seq` up to which the recipient, or all other members of a group, have read the user's messages. */
   read: number;
 };
 
@@ -592,13 +592,13 @@ export type RemoveDeviceRequest = {
 export type RequestError = {
   /** Machine-readable reason. */
   code: ErrorCode;
-  /** Name of the limit that was reached, such as `stored_bytes`. Missing in other errors. */
+  /** Name of the exceeded limit, such as `stored_bytes`, if any. */
   limit?: string;
   /** Explanation for developers. With the code `bad_request`, the text begins with the name of the wrong field. */
   message: string;
   /** Whether the same request can succeed later. */
   retry: boolean;
-  /** Time to wait before a retry, in milliseconds. Missing if no time is known. */
+  /** Delay before a retry, in milliseconds, if known. */
   retry_after_ms?: number;
 };
 
@@ -607,23 +607,23 @@ export type ResetReason = "unknown_epoch" | "trimmed";
 
 /** Message to send. */
 export type SendMessageRequest = {
-  /** `cid` of the previous unanswered message in this conversation. The server refuses this message temporarily unless that one is in flight or was stored on this connection. */
+  /** `cid` of the previous unanswered message in this conversation. Unless that message is in flight or was stored on this connection, the request fails with a retryable error. */
   after?: IdempotencyKey | null;
   /** Content of the message. */
   body: MessageBody;
-  /** Id that makes a retry safe. Each message of a user needs its own id. */
+  /** Idempotency key, unique among the user's messages. */
   cid: IdempotencyKey;
-  /** Additional data of the client, which the server delivers unchanged: a JSON object of at most 1 KiB and 16 levels, without repeated keys. */
+  /** Client metadata, delivered unchanged: a JSON object of at most 1 KiB and 16 levels, without duplicate keys. */
   client?: {} | null;
-  /** Type of the body, such as `text`, which is the default. */
+  /** Type of the body. Default: `text`. */
   kind?: MessageKind | null;
-  /** Id of the message that this message replies to. */
+  /** Id of the message being replied to. */
   reply_to?: MessageId | null;
-  /** Recipient: `u:<user>` for a user, `g:<group>` for a group. */
+  /** Recipient: `u:<user>` or `g:<group>`. */
   to: ConversationId;
-  /** Time after `at` at which the message disappears for everyone, in seconds. */
+  /** Lifetime of a disappearing message, in seconds after `at`. */
   ttl_s?: number | null;
-  /** Whether sleeping devices of the recipient get a push notification at once, also if they got one shortly before. */
+  /** Whether offline devices get a push notification immediately, even if they just had one. */
   urgent?: boolean | null;
 };
 
@@ -631,11 +631,11 @@ export type SendMessageRequest = {
 export type SendMessageResponse = {
   /** Time at which the server accepted the message, in milliseconds since the Unix epoch. */
   at: number;
-  /** `true` if an earlier request with the same `cid` had stored the message. All other fields then repeat its reply. */
+  /** Whether the `cid` was already stored. The other fields then have their original values. */
   dup: boolean;
-  /** Id that the server gave to the message. */
+  /** Id that the server assigned to the message. */
   mid: MessageId;
-  /** Number of the message: in the order of messages from the caller to this user, or in the order of the group. */
+  /** Sequence number among the caller's messages to this user, or in the group. */
   seq: number;
 };
 
@@ -645,25 +645,25 @@ export type SentMessage = {
   at: number;
   /** Content of the message. Missing on the sending connection. */
   body?: MessageBody;
-  /** Id that the sending client gave to the message. */
+  /** Idempotency key that the sending client chose. */
   cid: IdempotencyKey;
-  /** Additional data of the sending client. Missing on the sending connection, and if the client added none. */
+  /** Client metadata, if any. Missing on the sending connection. */
   client?: {};
-  /** Conversation that the message belongs to. */
+  /** Conversation of the message. */
   conv: ConversationId;
-  /** Device that sent the message. `http` for messages sent over HTTP. */
+  /** Sending device, or `http` for messages sent over HTTP. */
   device: DeviceId;
-  /** `true` if the message was erased, or has disappeared. Missing otherwise. */
+  /** Present as `true` if the message was erased or has disappeared. */
   erased?: boolean;
   /** Type of the body, such as `text`. Missing on the sending connection. */
   kind?: MessageKind;
   /** Id of the message. */
   mid: MessageId;
-  /** Id of the message that this message replies to. Missing on the sending connection, and if the message is no reply. */
+  /** Id of the message being replied to, if any. Missing on the sending connection. */
   reply_to?: MessageId;
-  /** Number of the message: in the order of messages from this user to the recipient, or in the order of the group. */
+  /** Sequence number among the user's messages to the recipient, or in the group. */
   seq: number;
-  /** Time after `at` at which the message disappears, in seconds. Missing on the sending connection, and if the message does not disappear. */
+  /** Lifetime of a disappearing message, in seconds after `at`. Missing on the sending connection. */
   ttl_s?: number;
 };
 
@@ -683,7 +683,7 @@ export type SettingsRequest = {
   group_add?: GroupAddPermission | null;
   /** Users who can see the caller's online status and last-seen time. */
   last_seen?: LastSeenVisibility | null;
-  /** Whether other users learn that the caller has read their messages. */
+  /** Whether the caller sends read receipts. */
   read_receipts?: boolean | null;
 };
 
@@ -693,63 +693,63 @@ export type SettingsResponse = {
   group_add?: GroupAddPermission;
   /** Users who can see the caller's online status and last-seen time. */
   last_seen: LastSeenVisibility;
-  /** Whether other users learn that the caller has read their messages. Missing for `true`. */
+  /** Whether the caller sends read receipts. Missing for `true`. */
   read_receipts?: boolean;
 };
 
-/** Announcement that the node ends its connections. */
+/** Announcement that the node is closing its connections. */
 export type ShutdownNotice = {
-  /** Reason of the announcement. Always `drain`. */
+  /** Always `drain`. */
   reason: string;
-  /** Address of another node, `http://…` or `https://…`. Missing if no other node is up. */
+  /** URL of another node, `http://…` or `https://…`. Missing if no other node is up. */
   url?: string;
-  /** Time to wait before the client reconnects, in milliseconds. */
+  /** Delay before reconnecting, in milliseconds. */
   wait_ms: number;
 };
 
 /** Signal to send. */
 export type SignalRequest = {
-  /** Content, which the server does not interpret: at most 16 KiB. */
+  /** Content, opaque to the server: at most 16 KiB. */
   body: string;
-  /** Recipient: `u:<user>` for a user, `g:<group>` for the other members of a group. With the caller's own name, the caller's other devices. */
+  /** Recipient: `u:<user>` or `g:<group>`. The caller's own name addresses the caller's other devices. */
   to: ConversationId;
-  /** Whether sleeping devices get a push notification at once. */
+  /** Whether offline devices get a push notification immediately. */
   urgent?: boolean | null;
 };
 
 /** Receivers of a signal. */
 export type SignalResponse = {
-  /** Number of devices that received the signal, without those of users whose online status is hidden from the caller. */
+  /** Number of devices that received the signal, excluding users whose online status is hidden from the caller. */
   told: number;
 };
 
 /** Push subscription of the client's browser. */
 export type SubscribeRequest = {
-  /** JSON text of the browser's `PushSubscription`: at most 2 KiB. An empty string ends the subscription. Without this field, the request changes nothing. */
+  /** The browser's `PushSubscription` as JSON text, at most 2 KiB. An empty string unsubscribes. If omitted, nothing changes. */
   subscription?: string | null;
 };
 
 /** Key of the server for push subscriptions. */
 export type SubscribeResponse = {
-  /** Public key in base64url, for `applicationServerKey` of `PushManager.subscribe`. Missing if the server sends no notifications to browsers. */
+  /** Public key in base64url, for `applicationServerKey` of `PushManager.subscribe`. Missing if Web Push is disabled. */
   key?: string;
 };
 
 /** Typing status of the user in a conversation. */
 export type TypingRequest = {
-  /** `true` while the user types, `false` when the user has stopped. */
+  /** `true` while the user is typing, `false` after that. */
   on: boolean;
-  /** Recipient: `u:<user>` for a user, `g:<group>` for a group. */
+  /** Recipient: `u:<user>` or `g:<group>`. */
   to: ConversationId;
 };
 
 /** Typing status of another user in a conversation. */
 export type TypingStatus = {
-  /** Conversation in which the user types: `u:<from>` or `g:<group>`. */
+  /** Conversation: `u:<from>` or `g:<group>`. */
   conv: ConversationId;
-  /** Name of the user who types. */
+  /** User who is typing. */
   from: UserId;
-  /** `true` while the user types, `false` when the user has stopped. */
+  /** `true` while the user is typing, `false` after that. */
   on: boolean;
 };
 
@@ -759,11 +759,11 @@ export type UpdateGroupRequest = {
   control?: GroupPosters | null;
   /** Id of the group. */
   group: GroupId;
-  /** New icon, for example the address of a picture: at most 1,024 bytes. An empty string removes the icon. */
+  /** New icon, such as a picture's URL: at most 1,024 bytes. An empty string removes it. */
   icon?: string | null;
   /** Members who can post. */
   post?: GroupPosters | null;
-  /** New status text: at most 1,024 bytes. An empty string removes the status text. */
+  /** New status text: at most 1,024 bytes. An empty string removes it. */
   status?: string | null;
   /** New title of the group. */
   title?: GroupTitle | null;
@@ -780,9 +780,9 @@ export type UserListRequest = {
 
 /** Online status of a user, as the caller may see it. */
 export type UserPresence = {
-  /** Time at which a device of the user was last connected, in milliseconds since the Unix epoch, exact to 30 seconds even after failures, or to `heartbeat_ms` if that is longer. An open connection that is unattended counts until the end of its attention. `null` if the time is hidden from the caller, or if the cluster remembers no device. */
+  /** Time at which the user was last online, in milliseconds since the Unix epoch, accurate to 30 seconds or a longer `heartbeat_ms`. `null` if hidden from the caller, or if the cluster knows no device. */
   last_seen_ms: number | null;
-  /** Whether a device of the user is connected, and counts as attended. */
+  /** Whether the user has a connected, attended device. */
   online: boolean;
   /** Name of the user. */
   user: UserId;
@@ -796,7 +796,7 @@ export type UserReference = {
 
 /** Users whose online status is requested. */
 export type WatchRequest = {
-  /** With `true`, this connection gets the event `profile` for the users whom it watches from then on. */
+  /** Whether this connection also gets `profile` events for the users that it watches from now on. */
   profiles?: boolean | null;
   /** Names of the users, at most 100. */
   users: UserId[];
@@ -808,9 +808,9 @@ export type AddMembersRequest = {
   users: UserId[];
 };
 
-/** New passkey, and the caller's password or the answer of another passkey. */
+/** New passkey, and the caller's password or the response of another passkey. */
 export type AddPasskeyRequest = {
-  /** Name of the passkey for people. */
+  /** Display name of the passkey. */
   label?: DeviceLabel | null;
   /** New passkey, for a challenge with the purpose `add`. */
   passkey: NewPasskey;
@@ -842,7 +842,7 @@ export type BackupResponse = {
   files_max: number;
   /** Signed text of the newest head, or `null`. */
   head: string | null;
-  /** Number of the newest head, also after its deletion. 0 before the first head. */
+  /** Number of the newest head, even after its deletion. 0 before the first head. */
   n: number;
   /** Time at which the head was stored, in milliseconds since the Unix epoch, or `null`. */
   stored_at: number | null;
@@ -879,7 +879,7 @@ export type BotAccess = "write" | "read";
 export type BotCommand = {
   /** Name of the command, without the slash. */
   command: string;
-  /** Explanation for people. */
+  /** Description for users. */
   description: string;
 };
 
@@ -901,7 +901,7 @@ export type BotLinkRequest = {
 
 /** Bots of the caller. */
 export type BotList = {
-  /** The bots, the oldest first. */
+  /** The bots, oldest first. */
   bots: Bot[];
 };
 
@@ -933,7 +933,7 @@ export type BotTokenResponse = TokenResponse & {
 
 /** Users and their known device chains. */
 export type ChainBatchRequest = {
-  /** SHA-256 of the newest entry of each chain that the caller has, in small hexadecimal digits. The order does not matter. */
+  /** SHA-256 of the newest entry of each chain that the caller has, in lower-case hexadecimal digits. The order does not matter. */
   known?: string[] | null;
   /** Names of 1 to 256 different users. */
   users: UserId[];
@@ -969,7 +969,7 @@ export type ChallengeResponse = {
   domain: string;
   /** Ids of the caller's passkeys, for `excludeCredentials` or `allowCredentials`. Empty without a token. */
   passkeys: string[];
-  /** Signed state. Return it with the answer of the authenticator. */
+  /** Signed state. Return it with the response of the authenticator. */
   state: string;
   /** Lifetime of the challenge, in milliseconds. */
   timeout_ms: number;
@@ -1001,27 +1001,27 @@ export type CommonGroup = {
 
 /** Conversation of the caller with a user or a group. */
 export type Conversation = {
-  /** Avatar from the other user's profile. Missing in the same cases as `name`. */
+  /** The other user's avatar. Missing in the same cases as `name`. */
   avatar?: string;
   /** Id of the conversation. */
   conv: ConversationId;
-  /** Highest `seq` such that the caller's messages up to and including it are delivered. In a group: to all other members. */
+  /** `seq` up to which the caller's messages have reached the recipient, or all other members. */
   delivered: number;
-  /** Ranges in which a recipient never received the caller's messages, although `delivered` and `read` may pass them. Missing if there are none. */
+  /** Ranges of the caller's messages that expired before a recipient received them, if any. */
   expired?: ExpiredRange[];
-  /** Newest message that is not silent: its `kind` does not begin with a dot. `null` if the conversation has none, or if a message of a large group could not be read in time. */
+  /** Newest message that is not silent. `null` if there is none, or if its lookup in a large group timed out. */
   last: HttpMessage | null;
-  /** Display name from the other user's profile. Missing in groups, if the user has none, or if the profile could not be read in time. */
+  /** The other user's display name. Missing in groups, if unset, or if the profile lookup timed out. */
   name?: string;
-  /** Highest `seq` such that the caller's messages up to and including it are read. In a group: by all other members. */
+  /** `seq` up to which the recipient, or all other members, have read the caller's messages. */
   read: number;
-  /** Highest `seq` of received messages that the caller has read. In a group, all messages and changes count. */
+  /** Highest `seq` that the caller has read. In a group, all messages and changes count. */
   read_up_to: number;
-  /** Highest `seq` that the caller has received from the other user or from the group. In a group, all messages and changes count. */
+  /** Highest `seq` that the caller has received. In a group, all messages and changes count. */
   received: number;
-  /** Title of the group. Missing in conversations with a user. */
+  /** Title of the group. Missing in direct conversations. */
   title?: string;
-  /** Number of messages from other users that the caller has not read, without silent ones. */
+  /** Number of unread messages from other users, excluding silent ones. */
   unread: number;
 };
 
@@ -1035,7 +1035,7 @@ export type ConversationsResponse = {
   epoch?: Epoch;
   /** Mark of the entry `n`, for `resume`. Only on the first page, and missing if it is unknown. */
   mark?: number;
-  /** Number of the newest entry in the caller's log at the time of the answer. */
+  /** Number of the newest entry in the caller's log at the time of the response. */
   n: number;
 };
 
@@ -1055,15 +1055,15 @@ export type CreateBotRequest = {
 
 /** Validity of a new link. */
 export type CreateGroupLinkRequest = {
-  /** Number of days for which the link works, 1 to 90. Such a link also creates accounts, if the caller may invite. Without this field, the link has no end and admits only existing accounts. */
+  /** Number of days for which the link works, 1 to 90. Such a link also creates accounts, if the caller may invite. Without this field, the link never expires and admits only existing accounts. */
   days?: number | null;
 };
 
 /** Title, members and `cid` of a new group. */
 export type HttpCreateGroupRequest = {
-  /** Id that makes a retry safe. Required, unless the request has an `Idempotency-Key` header. */
+  /** Idempotency key. Required unless the request has an `Idempotency-Key` header. */
   cid?: IdempotencyKey | null;
-  /** Initial members besides the caller, who always becomes a member. A group has at most 1,024 members. */
+  /** Initial members besides the caller. A group has at most 1,024 members. */
   members?: UserId[] | null;
   /** Title of the group. */
   title: GroupTitle;
@@ -1083,9 +1083,9 @@ export type CreateInvitationRequest = {
 
 /** Complaint about a user or a group. */
 export type CreateReportRequest = {
-  /** Id that makes a retry safe. Required unless the header `Idempotency-Key` is sent. */
+  /** Idempotency key. Required unless the request has an `Idempotency-Key` header. */
   cid?: IdempotencyKey;
-  /** Words of the reporter, at most 1000 characters. */
+  /** Reporter's comment, at most 1000 characters. */
   comment?: string | null;
   /** Reported user or group. */
   conv: ConversationId;
@@ -1129,7 +1129,7 @@ export type DeviceKey = {
 export type HttpDevicesResponse = {
   /** All devices of the caller except dormant ones, at most 8. */
   devices: DeviceStatus[];
-  /** Dormant devices, at most 8: browsers that were silent for too long, but still get push notifications. Missing if there are none. */
+  /** Dormant devices, at most 8: browsers that were inactive for too long, but still get push notifications. Missing if there are none. */
   dormant?: DeviceStatus[];
 };
 
@@ -1185,7 +1185,7 @@ export type EarlierHead = {
 
 /** Only way to log in after a theft. The user of an issuer sends an empty object. */
 export type EndTheftRequest = {
-  /** Name of the passkey for people. */
+  /** Display name of the passkey. */
   label?: DeviceLabel | null;
   /** New passkey, for a challenge with the purpose `add`. */
   passkey?: NewPasskey | null;
@@ -1199,11 +1199,11 @@ export type ExportLine = {
   /** Name of the exported user. */
   user: UserId;
 } | {
-  /** Number of the newest log entry such that the device has acknowledged all entries up to and including it. */
+  /** Number up to which the device has acknowledged the log. */
   acked_n: number;
   /** Name of the device. */
   device: DeviceId;
-  /** Name of the device for people. Missing if no login has given one. */
+  /** Display name of the device, if a login has set one. */
   label?: DeviceLabel;
   /** Time at which the device was last connected, in milliseconds since the Unix epoch. */
   last_seen_ms: number;
@@ -1289,7 +1289,7 @@ export type ExportedSpareKey = SpareKey & {
 export type Fork = {
   /** The earlier epoch. */
   epoch: Epoch;
-  /** Number up to which the entries of that epoch are those of the present one. */
+  /** Number up to which the entries of that epoch are those of the current one. */
   n: number;
 };
 
@@ -1297,11 +1297,11 @@ export type Fork = {
 export type GroupInvitation = {
   /** Admin who has created the invitation. */
   by: UserId;
-  /** End of the validity, in milliseconds since the Unix epoch. */
+  /** Expiry of the invitation, in milliseconds since the Unix epoch. */
   expires_at: number;
   /** Id of the invitation. */
   id: string;
-  /** Number of further people who can use the invitation. Its earlier users can return by it. */
+  /** Number of remaining uses. Users who have redeemed the invitation can rejoin with it. */
   uses_left: number;
 };
 
@@ -1318,11 +1318,11 @@ export type HttpGroupLinkResponse = {
 
 /** State of a group's link. */
 export type GroupLinkState = {
-  /** Admin who has created the link. Missing if the link has no end. */
+  /** Admin who has created the link. Missing if the link never expires. */
   by?: Inviter;
   /** `true` if the secret also works as the `invitation` of a registration. Missing otherwise. */
   creates_accounts?: boolean;
-  /** End of the validity, in milliseconds since the Unix epoch. Missing if the link has none. */
+  /** Expiry of the link, in milliseconds since the Unix epoch. Missing if the link has none. */
   expires_at?: number;
 };
 
@@ -1354,7 +1354,7 @@ export type Information = {
 
 /** Facts that help to judge a message request. */
 export type IntroductionResponse = {
-  /** Creation of the account in milliseconds since the Unix epoch, rounded down to the hour. Missing for deleted accounts, and for accounts from before level 3. */
+  /** Creation of the account in milliseconds since the Unix epoch, rounded down to the hour. Missing for deleted accounts, and for accounts from the first releases. */
   created_at?: number;
   /** Groups of which both the user and the caller are members. */
   groups: CommonGroup[];
@@ -1362,7 +1362,7 @@ export type IntroductionResponse = {
 
 /** Invitations that are open or have closed recently, without revoked ones. */
 export type InvitationList = {
-  /** The invitations, the oldest first. */
+  /** The invitations, oldest first. */
   invitations: InvitationSummary[];
   /** Value of `after` for the next page of an operator's list. Missing on the last page. */
   next?: string;
@@ -1372,7 +1372,7 @@ export type InvitationList = {
 export type InvitationPreview = {
   /** User who invites, or `null` for an operator. */
   by: Inviter | null;
-  /** End of the validity, in milliseconds since the Unix epoch. */
+  /** Expiry of the invitation, in milliseconds since the Unix epoch. */
   expires_at: number;
   /** Groups that invited people join. */
   groups: InvitedGroup[];
@@ -1391,7 +1391,7 @@ export type InvitationSummary = {
   by?: string;
   /** Time of creation, in milliseconds since the Unix epoch. */
   created_at: number;
-  /** End of the validity, in milliseconds since the Unix epoch. */
+  /** Expiry of the invitation, in milliseconds since the Unix epoch. */
   expires_at: number;
   /** Groups that invited people join. */
   groups: InvitedGroup[];
@@ -1455,15 +1455,15 @@ export type KeyBatchResponse = {
   users: UserKeys[];
 };
 
-/** Supply of key packages of a device. */
+/** Remaining key packages of a device. */
 export type KeysLeftResponse = {
-  /** SHA-256 of the bytes of each stored package, in hexadecimal digits. Only with the parameter `digests`. Missing below level 5. */
+  /** SHA-256 of the bytes of each stored package, in hexadecimal digits. Only with the parameter `digests`. */
   digests?: string[];
-  /** Format of the device's last upload. Missing while the cluster cannot store it. */
+  /** Format of the device's last upload. */
   format?: number;
   /** Whether the device has a package for the time after these. */
   last: boolean;
-  /** Whether the device has a long-lived package. Missing while the cluster cannot store one. */
+  /** Whether the device has a long-lived package. */
   long?: boolean;
   /** Cluster clock, in milliseconds since the Unix epoch. Only with the parameter `time`. */
   server_time_ms?: number;
@@ -1491,7 +1491,7 @@ export type LinkPreviewRequest = {
 export type LoginRequest = {
   /** Device of the client. Only this device can use the token. Recommended: the token then ends when the user removes the device. */
   device?: DeviceId | null;
-  /** Name of the device for people, which the list of devices shows. */
+  /** Display name of the device. */
   label?: DeviceLabel | null;
   /** Password of the user, at most 256 bytes. */
   password: string;
@@ -1509,31 +1509,31 @@ export type LogoutRequest = {
 export type HttpMessage = {
   /** Time at which the server accepted the message, in milliseconds since the Unix epoch. */
   at: number;
-  /** Content of the message. Missing if the message is erased. */
+  /** Content of the message. Missing if erased. */
   body?: MessageBody;
   /** Id that the caller gave to the message. Missing in messages of other users. */
   cid?: IdempotencyKey;
-  /** Additional data of the sender's client. Missing if the sender added none. */
+  /** Metadata from the sender's client, if any. */
   client?: {};
-  /** Conversation that the message belongs to. */
+  /** Conversation of the message. */
   conv: ConversationId;
-  /** Device that sent the message. `http` for messages sent over HTTP. */
+  /** Sending device, or `http` for messages sent over HTTP. */
   device: DeviceId;
-  /** `true` if the message was erased, or has disappeared. Missing otherwise. */
+  /** Present as `true` if the message was erased or has disappeared. */
   erased?: boolean;
   /** User who sent the message. */
   from: UserId;
-  /** Type of the body, such as `text`. Missing if the message is erased. */
+  /** Type of the body, such as `text`. Missing if erased. */
   kind?: MessageKind;
   /** Id of the message. */
   mid: MessageId;
   /** Number of the message in the caller's log, which counts the entries of all conversations. Missing in pages of a group's own order, and of invitations. */
   n?: number;
-  /** Id of the message that this message replies to. Missing if the message is no reply. */
+  /** Id of the message being replied to, if any. */
   reply_to?: MessageId;
-  /** Number of the message: in the order of messages from its sender to its recipient, or in the order of the group. */
+  /** Sequence number among the sender's messages to the recipient, or in the group. */
   seq: number;
-  /** Time after `at` at which the message disappears, in seconds. Missing if it does not. */
+  /** Lifetime of a disappearing message, in seconds after `at`. */
   ttl_s?: number;
 };
 
@@ -1543,7 +1543,7 @@ export type MessagesResponse = {
   messages: HttpMessage[];
   /** Whether there may be more messages: newer ones if the request had `after`, otherwise older ones. */
   more: boolean;
-  /** Number of the newest entry in the caller's log at the time of the answer. In pages of a group's own order: the newest `seq` of the group. */
+  /** Number of the newest entry in the caller's log at the time of the response. In pages of a group's own order: the newest `seq` of the group. */
   n: number;
   /** Value for the next request: as `after` if this request had `after`, otherwise as `before`. Present if `more` is `true`. */
   next?: number;
@@ -1563,7 +1563,7 @@ export type MutesResponse = {
 export type NewBotLink = NewLink & {
   /** The bot of the link. */
   bot: Bot;
-  /** End of the link's validity, in milliseconds since the Unix epoch. */
+  /** Expiry of the link, in milliseconds since the Unix epoch. */
   expires_at: number;
 };
 
@@ -1576,7 +1576,7 @@ export type NewLink = {
   qr: string[];
   /** Secret of the link. */
   secret: string;
-  /** Address of the web chat with the secret, for people. */
+  /** Shareable URL of the web chat with the secret. */
   url: string;
 };
 
@@ -1618,13 +1618,13 @@ export type PasskeyAssertion = {
   user_handle: string;
 };
 
-/** Ways in which a user can log in. */
+/** Login methods of a user. */
 export type PasskeyList = {
   /** Time for which the token of this request still counts as a fresh login, in milliseconds. */
   fresh_ms: number;
   /** Whether the user logs in at an external issuer, and so can have no password or passkey. */
   issuer: boolean;
-  /** Passkeys, the oldest first. */
+  /** Passkeys, oldest first. */
   passkeys: PasskeySummary[];
   /** Whether the user has a password. */
   password: boolean;
@@ -1634,7 +1634,7 @@ export type PasskeyList = {
 export type PasskeyLoginRequest = {
   /** Device of the client. Only this device can use the token. */
   device?: DeviceId | null;
-  /** Name of the device for people, which the list of devices shows. */
+  /** Display name of the device. */
   label?: DeviceLabel | null;
   /** Answer to a challenge with the purpose `login`. */
   passkey: PasskeyAssertion;
@@ -1654,7 +1654,7 @@ export type PasskeySummary = {
   domain: string;
   /** Credential id, as base64url. */
   id: string;
-  /** Name for people. Missing if the passkey has none. */
+  /** Display name, if set. */
   label?: string;
   /** Time of the last use, in milliseconds since the Unix epoch. */
   used_at: number;
@@ -1662,7 +1662,7 @@ export type PasskeySummary = {
 
 /** Online status of a user, as the caller may see it. */
 export type HttpPresenceResponse = {
-  /** Time at which a device of the user was last connected, in milliseconds since the Unix epoch, exact to 30 seconds. `null` if the time is unknown or hidden from the caller. */
+  /** Time at which a device of the user was last connected, in milliseconds since the Unix epoch, accurate to 30 seconds. `null` if the time is unknown or hidden from the caller. */
   last_seen_ms: number | null;
   /** Whether a device of the user is connected. */
   online: boolean;
@@ -1674,25 +1674,25 @@ export type HttpPresenceResponse = {
 export type Problem = {
   /** Machine-readable reason. */
   code: ErrorCode;
-  /** Cause and remedy in English, for developers and logs. The text may change; programs use `code`. */
+  /** Cause and remedy in English, for developers. The wording may change. */
   detail: string;
-  /** Name of the wrong field, parameter or header. Missing if the error concerns none. */
+  /** Name of the invalid field, parameter or header, if any. */
   field?: string;
-  /** Name of the limit that was reached, such as `stored_bytes`. Missing in other errors. */
+  /** Name of the exceeded limit, such as `stored_bytes`, if any. */
   limit?: string;
-  /** Reason for which a link or a passkey was refused: `unknown`, `used`, `expired`, `reserved` or `invalid`. Spare keys and backups also have `spares`, `sign_in`, `disabled` and `missing`. Missing in other errors. */
+  /** Why a link or passkey was refused: `unknown`, `used`, `expired`, `reserved` or `invalid`. For spare keys and backups also `spares`, `sign_in`, `disabled` or `missing`. */
   reason?: string;
-  /** Id of the request in the server's log, the same as in the header `X-Request-Id`. */
+  /** Id of the request in the server's log, as in the `X-Request-Id` header. */
   request_id?: string;
   /** Whether the same request can succeed later. */
   retry: boolean;
-  /** Time to wait before a retry, in milliseconds. Missing if no time is known. */
+  /** Delay before a retry, in milliseconds, if known. */
   retry_after_ms?: number;
   /** HTTP status. */
   status: number;
-  /** HTTP status in words, such as `Not Found`. */
+  /** HTTP reason phrase, such as `Not Found`. */
   title: string;
-  /** Always `about:blank`. `code` has the type of the error. */
+  /** Always `about:blank`. See `code` for the error type. */
   type: string;
 };
 
@@ -1731,7 +1731,7 @@ export type RecoverRequest = {
   challenge: string;
   /** Name of the only device that may use the token. */
   device: DeviceId;
-  /** Name of the device for people. */
+  /** Display name of the device. */
   label?: DeviceLabel;
   /** Ed25519 signature of the spare key, in Base64. */
   signature: string;
@@ -1753,7 +1753,7 @@ export type RegisterRequest = {
   device?: DeviceId | null;
   /** Secret of an invitation. Required if the cluster has registration disabled. */
   invitation?: string | null;
-  /** Name of the device for people, which the list of devices shows. */
+  /** Display name of the device. */
   label?: DeviceLabel | null;
   /** Display name for the profile, at most 128 bytes. */
   name?: string | null;
@@ -1767,19 +1767,19 @@ export type RegisterRequest = {
 
 /** Key packages of a device (MLS, RFC 9420). */
 export type ReplaceKeysRequest = {
-  /** `2` if the device leaves out bots that only write. The default is `1`. Send it only if the supply of the device has the field `format`. */
+  /** `2` if the device leaves out bots that only write. The default is `1`. Send it only if the response to `GET` has the field `format`. */
   format?: number | null;
   /** Package that is given out whenever no other is left. */
   last: string;
-  /** Package with a longer lifetime, for times when the others have expired. Send it only if the supply of the device has the field `long`. An upload without it deletes the stored one. */
+  /** Package with a longer lifetime, for times when the others have expired. Send it only if the response to `GET` has the field `long`. An upload without it deletes the stored one. */
   long?: string | null;
-  /** Packages that are given out once each: at most 32, in Base64, of at most 4 KiB. */
+  /** Packages that are handed out once each: at most 32, in Base64, of at most 4 KiB. */
   single: string[];
 };
 
 /** Open report. */
 export type ReportDetails = ReportSummary & {
-  /** Words of the reporter. Can be empty. */
+  /** Reporter's comment. Can be empty. */
   comment: string;
   /** Messages as the reporter quotes them. */
   unverified_messages: ReportedMessage[];
@@ -1831,7 +1831,7 @@ export type ReportedMessage = {
 
 /** Account of a reset link. */
 export type ResetPreview = {
-  /** End of the link's validity, in milliseconds since the Unix epoch. */
+  /** Expiry of the link, in milliseconds since the Unix epoch. */
   expires_at: number;
   /** Name of the user. */
   user: UserId;
@@ -1843,7 +1843,7 @@ export type ResetRequest = {
   device?: DeviceId | null;
   /** Whether all other access tokens and the invitations stay valid. The default is `false`. */
   keep_others?: boolean | null;
-  /** Name of the device and of the passkey for people. */
+  /** Display name of the device and of the passkey. */
   label?: DeviceLabel | null;
   /** New passkey, for a challenge with the purpose `reset`. */
   passkey?: NewPasskey | null;
@@ -1863,19 +1863,19 @@ export type SecretRequest = {
 export type HttpSendMessageRequest = {
   /** Content of the message. */
   body: MessageBody;
-  /** Id that makes a retry safe. Without it and without an `Idempotency-Key` header, the server chooses one, and a retry sends the message again. */
+  /** Idempotency key. Without it and without an `Idempotency-Key` header, the server chooses one, and a retry sends a duplicate. */
   cid?: IdempotencyKey | null;
-  /** Additional data of the client, which the server delivers unchanged: a JSON object of at most 1 KiB and 16 levels, without repeated keys. */
+  /** Client metadata, delivered unchanged: a JSON object of at most 1 KiB and 16 levels, without duplicate keys. */
   client?: {} | null;
-  /** Type of the body, such as `text`, which is the default. */
+  /** Type of the body. Default: `text`. */
   kind?: MessageKind | null;
-  /** Id of the message that this message replies to. */
+  /** Id of the message being replied to. */
   reply_to?: MessageId | null;
-  /** Recipient: `u:<user>` for a user, `g:<group>` for a group. */
+  /** Recipient: `u:<user>` or `g:<group>`. */
   to: ConversationId;
   /** Time after which the message disappears for everyone, in seconds. */
   ttl_s?: number | null;
-  /** Whether sleeping devices of the recipient get a push notification at once. */
+  /** Whether offline devices get a push notification immediately. */
   urgent?: boolean | null;
 };
 
@@ -1885,11 +1885,11 @@ export type HttpSendMessageResponse = {
   at: number;
   /** Id of the request, or the one that the server has chosen. */
   cid: IdempotencyKey;
-  /** `true` if an earlier request with the same `cid` had stored the message. All other fields then repeat its answer. */
+  /** Whether the `cid` was already stored. The other fields then have their original values. */
   dup: boolean;
-  /** Id that the server gave to the message. */
+  /** Id that the server assigned to the message. */
   mid: MessageId;
-  /** Number of the message: in the order of messages from the caller to this user, or in the order of the group. */
+  /** Sequence number among the caller's messages to this user, or in the group. */
   seq: number;
 };
 
@@ -1905,7 +1905,7 @@ export type HttpSetMemberRoleRequest = {
   role: MemberRole;
 };
 
-/** Ways to get an account and to log in. */
+/** Available registration and login methods. */
 export type SignInOptions = {
   /** Whether users can add bots. */
   bots: boolean;
@@ -1933,13 +1933,13 @@ export type SignInOptions = {
 
 /** Link to a file that needs no token. */
 export type SignedLink = {
-  /** End of the link, in milliseconds since the Unix epoch. */
+  /** Expiry of the link, in milliseconds since the Unix epoch. */
   until_ms: number;
   /** Address of the file. */
   url: string;
 };
 
-/** Spare key: a sleeping device that can approve a new one, and open the backup. */
+/** Spare key: an offline key in the device chain that can approve a new device, and open the backup. */
 export type SpareKey = {
   /** Time at which the record was first stored, in milliseconds since the Unix epoch. */
   added_at: number;
@@ -1971,19 +1971,19 @@ export type SsoCodeRequest = {
   invitation?: string | null;
   /** The same address as in `POST /v1/sso/start`. */
   redirect_uri: string;
-  /** Secret from the answer of `POST /v1/sso/start`. */
+  /** Secret from the response to `POST /v1/sso/start`. */
   verifier: string;
 };
 
 /** Settings of single sign-on. */
 export type SsoOptions = {
-  /** Name of the identity provider for people. */
+  /** Display name of the identity provider. */
   label: string;
 };
 
 /** Beginning of a login at the identity provider. */
 export type SsoStart = {
-  /** Random value. The client must refuse an answer of the provider with another `state`. */
+  /** Random value. The client must refuse a response of the provider with another `state`. */
   state: string;
   /** Address of the provider's login page, to open in a browser. */
   url: string;
@@ -1999,7 +1999,7 @@ export type SsoStartRequest = {
 
 /** Confirmed login at the identity provider. */
 export type SsoTicket = {
-  /** Whether the user has a use of the request's invitation. */
+  /** Whether the user has redeemed the request's invitation. */
   invited: boolean;
   /** Secret for `POST /v1/sso/token`, valid for two minutes. */
   ticket: string;
@@ -2011,9 +2011,9 @@ export type SsoTicket = {
 export type SsoTokenRequest = {
   /** Device of the client. Only this device can use the token. Without one, the token only serves to confirm a step, and ends ten minutes later. */
   device?: DeviceId | null;
-  /** Name of the device for people, which the list of devices shows. */
+  /** Display name of the device. */
   label?: DeviceLabel | null;
-  /** Secret from the answer of `POST /v1/sso/code`. */
+  /** Secret from the response to `POST /v1/sso/code`. */
   ticket: string;
 };
 
@@ -2071,7 +2071,7 @@ export type TrimmedConversation = {
 
 /** Conversations whose messages the caller's log has dropped. */
 export type TrimmedResponse = {
-  /** Conversations with dropped erasures or group changes, in ascending order of `n`. Missing if there are none, and below level 6. */
+  /** Conversations with dropped erasures or group changes, in ascending order of `n`. Missing if there are none. */
   changes?: TrimmedConversation[];
   /** Conversations with dropped messages, in ascending order of `n`. */
   conversations: TrimmedConversation[];
@@ -2113,11 +2113,11 @@ export type UpdateDirectorySettingRequest = {
 export type HttpUpdateGroupRequest = {
   /** Members who can set timers, pin messages and start calls: `all` or `admins`. */
   control?: GroupPosters | null;
-  /** New icon, for example the address of a picture: at most 1,024 bytes. An empty string removes the icon. */
+  /** New icon, such as a picture's URL: at most 1,024 bytes. An empty string removes it. */
   icon?: string | null;
   /** Members who can post: `all` or `admins`. */
   post?: GroupPosters | null;
-  /** New status text: at most 1,024 bytes. An empty string removes the status text. */
+  /** New status text: at most 1,024 bytes. An empty string removes it. */
   status?: string | null;
   /** New title of the group. */
   title?: GroupTitle | null;
@@ -2133,11 +2133,11 @@ export type UpdateMutesRequest = {
 
 /** New profile values. Missing fields keep their value. */
 export type UpdateProfileRequest = {
-  /** Description: at most 512 bytes. An empty string removes the description. */
+  /** Description: at most 512 bytes. An empty string removes it. */
   about?: string | null;
-  /** Avatar, for example the address of a picture: at most 1 KiB. The server does not interpret the value. An empty string removes the avatar. */
+  /** Avatar, such as a picture's URL: at most 1 KiB, opaque to the server. An empty string removes it. */
   avatar?: string | null;
-  /** Display name: at most 128 bytes, not blank. An empty string removes the display name. */
+  /** Display name: at most 128 bytes, not blank. An empty string removes it. */
   name?: string | null;
 };
 
@@ -2147,7 +2147,7 @@ export type UpdateSettingsRequest = {
   group_add?: GroupAddPermission | null;
   /** Users who can see the caller's online status and last-seen time. */
   last_seen?: LastSeenVisibility | null;
-  /** Whether other users learn that the caller has read their messages. */
+  /** Whether the caller sends read receipts. */
   read_receipts?: boolean | null;
 };
 
@@ -2188,7 +2188,7 @@ export type Codes = ErrorCode;
 export interface Ops {
   /** Acknowledges all log entries up to and including `n`. */
   "ack": { d: AckRequest; ok: EmptyResponse };
-  /** Reports whether a person attends to the client. */
+  /** Reports whether the user is actively using the client. */
   "attention": { d: AttentionRequest; ok: EmptyResponse };
   /** Authenticates the connection. Every client sends this request first. */
   "auth": { d: AuthRequest; ok: AuthResponse };
@@ -2214,11 +2214,11 @@ export interface Ops {
   "group.join": { d: JoinGroupRequest; ok: CreateGroupResponse };
   /** Removes the caller from a group. */
   "group.leave": { d: GroupReference; ok: EmptyResponse };
-  /** Creates a link by which users can join a group, or ends it. Only for admins. */
+  /** Creates a link by which users can join a group, or revokes it. Only for admins. */
   "group.link": { d: GroupLinkRequest; ok: GroupLinkResponse };
   /** Lists the groups that the caller is a member of. */
   "group.list": { d: EmptyRequest; ok: GroupsResponse };
-  /** Removes users from a group. Only for admins; every member may remove itself. */
+  /** Removes users from a group. Only for admins; any member may remove themselves. */
   "group.remove": { d: GroupMembersRequest; ok: EmptyResponse };
   /** Sets the role of a group member. Only for admins. */
   "group.role": { d: SetMemberRoleRequest; ok: EmptyResponse };
@@ -2242,7 +2242,7 @@ export interface Ops {
   "signal": { d: SignalRequest; ok: SignalResponse };
   /** Confirms that the client has received an urgent signal. */
   "signal.confirm": { d: ConfirmSignalRequest; ok: EmptyResponse };
-  /** Reports that the user types a message, or has stopped. */
+  /** Reports that the user is typing, or has stopped. */
   "typing": { d: TypingRequest; ok: EmptyResponse };
   /** Unblocks a user. */
   "unblock": { d: UserReference; ok: EmptyResponse };
@@ -2262,17 +2262,17 @@ export interface Events {
   erased: ErasedMessage;
   /** Reports that a message of the user was deleted before delivery. */
   expired: ExpiredMessage;
-  /** Announces that the node shuts down, or cannot serve its clients well. */
+  /** Announces that the node is shutting down, or cannot serve its clients well. */
   goaway: ShutdownNotice;
   /** Reports a change of a group to its members, in the same order as the messages of the group. */
   group: GroupChange;
-  /** Greets the client with the limits of the connection. First frame of every connection. */
+  /** Announces the limits of the connection. First frame of every connection. */
   hello: ConnectionLimits;
   /** Delivers a message to the user. */
   message: Message;
   /** Reports that nodes were added to the cluster or removed from it. */
   nodes: ClusterNodes;
-  /** Takes the place of an event that is not for this device, so that the numbers have no gap. */
+  /** Replaces an event that is not for this device, so that the numbers have no gap. */
   none: NoContent;
   /** Answers the request `ping`. */
   pong: PongStatus;
@@ -2288,32 +2288,32 @@ export interface Events {
   sent: SentMessage;
   /** Delivers a signal of another user or of another device of the user. */
   signal: DeviceSignal;
-  /** Reports that another user types a message, or has stopped. */
+  /** Reports that another user is typing, or has stopped. */
   typing: TypingStatus;
 }
 
 /** Calls of the HTTP API. `given` has the parameters and the fields of the body. */
 export interface Calls {
-  /** Liveness check: answers while the process runs. */
+  /** Liveness check: succeeds while the process is running. */
   "GET /healthz": { given: {}; ok: HealthResponse };
   /** Readiness check: whether load balancers should send clients to this node. */
   "GET /readyz": { given: {}; ok: HealthResponse };
   /** Deletes the caller's account. After a fresh login, this cannot be undone. */
   "DELETE /v1/account": { given: {
-    /** Name of the caller, as a confirmation. */
+    /** The caller's user name, as confirmation. */
     confirm: UserId;
   }; ok: DeleteAccountResponse };
-  /** Locks a thief out of the caller's account. Needs a login of the last ten minutes. */
+  /** Locks a thief out of the caller's account. Requires a login within the last ten minutes. */
   "POST /v1/account/stolen": { given: EndTheftRequest; ok: void };
   /** Returns the AsyncAPI document of the WebSocket protocol. */
   "GET /v1/asyncapi.json": { given: {}; ok: {} };
-  /** Deletes the head of the caller's backup. It stays among the replaced heads for 30 days. */
+  /** Deletes the head of the caller's backup. It is kept among the replaced heads for 30 days. */
   "DELETE /v1/backup": { given: {}; ok: void };
   /** Returns the head of the caller's encrypted backup, and its limits. */
   "GET /v1/backup": { given: {}; ok: BackupResponse };
   /** Stores the next head of the caller's backup. The nodes then keep the listed files. */
   "PUT /v1/backup": { given: WriteBackupRequest; ok: WriteBackupResponse };
-  /** Returns the caller's replaced heads and device chains of the last 30 days, the newest first. */
+  /** Returns the caller's replaced heads and device chains of the last 30 days, newest first. */
   "GET /v1/backup/earlier": { given: {}; ok: EarlierBackups };
   /** Lists the users blocked by the caller. */
   "GET /v1/blocked": { given: {}; ok: BlockedUsersResponse };
@@ -2327,82 +2327,82 @@ export interface Calls {
     /** Name of the user to block. */
     user: UserId;
   }; ok: void };
-  /** Replaces the commands that the profile of a bot lists. Only for bots. */
+  /** Replaces the commands in a bot's profile. Only for bots. */
   "PUT /v1/bot/commands": { given: SetCommandsRequest; ok: void };
-  /** Uses the link of a bot: stores the bot's key, and logs the bot in. */
+  /** Redeems a bot's link: stores the bot's key, and logs the bot in. */
   "POST /v1/bot/join": { given: BotJoinRequest; ok: BotTokenResponse };
-  /** Logs a bot in with its key and returns an access token. */
+  /** Logs a bot in with its key. */
   "POST /v1/bot/login": { given: BotLoginRequest; ok: BotTokenResponse };
-  /** Lists the caller's bots, the oldest first. */
+  /** Lists the caller's bots, oldest first. */
   "GET /v1/bots": { given: {}; ok: BotList };
-  /** Creates a bot of the caller, and the link with which its program joins. */
+  /** Creates a bot owned by the caller, and its join link. */
   "POST /v1/bots": { given: CreateBotRequest; ok: NewBotLink };
   /** Deletes a bot of the caller. This cannot be undone, and the name stays reserved. */
   "DELETE /v1/bots/{user}": { given: {
     /** Name of the bot. */
     user: UserId;
   }; ok: void };
-  /** Creates a new link for a bot of the caller, and ends the previous one. */
+  /** Creates a new link for a bot of the caller, and revokes the previous one. */
   "POST /v1/bots/{user}/link": { given: {
     /** Name of the bot. */
     user: UserId;
   } & BotLinkRequest | null; ok: NewBotLink };
   /** Returns the changed device chains of several users. */
   "POST /v1/chains": { given: ChainBatchRequest; ok: ChainBatchResponse };
-  /** Makes a user a contact of the caller, which accepts a message request. */
+  /** Accepts a message request, which makes the user a contact. */
   "PUT /v1/contacts/{user}": { given: {
     /** Name of the user to accept. */
     user: UserId;
   }; ok: void };
   /** Lists the caller's conversations, most recently active first. */
   "GET /v1/conversations": { given: {
-    /** Maximum number of conversations in the answer, 1 to 200. */
+    /** Page size, 1 to 200. */
     limit?: number;
-    /** Value of `cursor` from the previous answer: returns the next older conversations. Without a cursor, the answer begins with the newest conversation. */
+    /** `cursor` from the previous response, for older conversations. */
     cursor?: string;
   }; ok: ConversationsResponse };
-  /** Reads the kept invitations to MLS groups of one conversation, in pages, the newest page first. */
+  /** Lists the retained MLS invitations of one conversation, newest page first. */
   "GET /v1/conversations/{conv}/invitations": { given: {
     /** Id of the conversation. */
     conv: ConversationId;
-    /** Maximum number of invitations in the answer, 1 to 200. */
+    /** Page size, 1 to 200. */
     limit?: number;
-    /** Value of `next` from the previous answer: returns the next older invitations. */
+    /** `next` from the previous response, for older invitations. */
     before?: number;
   }; ok: KeptInvitationsResponse };
   /** Reads the messages of one conversation, in pages. */
   "GET /v1/conversations/{conv}/messages": { given: {
     /** Id of the conversation. */
     conv: ConversationId;
-    /** Maximum number of messages in the answer, 1 to 200. */
+    /** Page size, 1 to 200. */
     limit?: number;
-    /** Returns only messages before this number. To read older pages, send the value of `next` from the previous answer. */
+    /** Selects the newest messages before this number. */
     before?: number;
-    /** Returns only messages after this number, beginning with the oldest. To read newer pages, send the value of `next` from the previous answer. Without `after`, the answer has the newest messages that match. */
+    /** Selects the oldest messages after this number. Without it, the page has the newest matches. */
     after?: number;
-    /** Number of the newest matching messages to skip. */
+    /** Number of newest matches to skip. Not with `after`. */
     offset?: number;
-    /** Returns only messages accepted at this time or later, in milliseconds since the Unix epoch. */
+    /** Earliest accepted time, in milliseconds since the Unix epoch. */
     since_ms?: number;
   }; ok: MessagesResponse };
   /** Lists the caller's devices. */
   "GET /v1/devices": { given: {}; ok: HttpDevicesResponse };
   /** Appends an entry to the caller's device chain. */
   "POST /v1/devices": { given: AppendToChainRequest; ok: void };
-  /** Removes a device of the caller, which can be dormant. */
+  /** Removes one of the caller's devices, even a dormant one. */
   "DELETE /v1/devices/{device}": { given: {
     /** Name of the device. */
     device: DeviceId;
-    /** Text by which another approved device orders the device to erase its data. The page about encryption describes the form. */
+    /** Signed order from another approved device to erase the data. */
     order?: string;
   }; ok: void };
   /** Returns how many key packages one of the caller's devices has left. */
   "GET /v1/devices/{device}/keys": { given: {
     /** Name of the device. */
     device: DeviceId;
-    /** `true` adds the cluster clock to the answer, for the lifetimes of new packages. */
+    /** `true` adds the cluster time, for the lifetimes of new packages. */
     time?: boolean;
-    /** `true` adds the hashes of the packages, so that the device can check that it has their keys. */
+    /** `true` adds the SHA-256 of each stored package, to check against the device's keys. */
     digests?: boolean;
   }; ok: KeysLeftResponse };
   /** Replaces the key packages of one of the caller's devices. */
@@ -2412,11 +2412,11 @@ export interface Calls {
   } & ReplaceKeysRequest; ok: void };
   /** Finds people by any part of their names. */
   "GET /v1/directory": { given: {
-    /** Words that the display name or the user name must contain, in any order. Case and accents do not matter. Without words, all people match. */
+    /** Words that the display name or user name must contain, in any order. Ignores case and accents. */
     q?: string;
-    /** Value of `next` from the previous answer: returns the following people. */
+    /** `next` from the previous response. */
     after?: UserId;
-    /** Maximum number of people in the answer, 1 to 200. The default is 50. */
+    /** Page size, 1 to 200. Default: 50. */
     limit?: number;
   }; ok: DirectoryResponse };
   /** Shows the HTTP API in a browser, with forms to try each call. */
@@ -2434,7 +2434,7 @@ export interface Calls {
   "GET /v1/export": { given: {}; ok: void };
   /** Lists the groups that the caller is a member of. */
   "GET /v1/groups": { given: {}; ok: GroupsResponse };
-  /** Creates a group. The caller becomes its admin. */
+  /** Creates a group with the caller as admin. Requires `cid` or an `Idempotency-Key` header. */
   "POST /v1/groups": { given: HttpCreateGroupRequest; ok: CreateGroupResponse };
   /** Joins a group by the secret of its link. */
   "POST /v1/groups/join": { given: JoinGroupRequest; ok: CreateGroupResponse };
@@ -2445,12 +2445,12 @@ export interface Calls {
     /** Id of the group. */
     group: GroupId;
   }; ok: GroupDetails };
-  /** Changes the title, icon or status text of a group, or the permissions of its members. Only for admins. */
+  /** Changes a group's title, icon, status text or permissions. Only for admins. */
   "PATCH /v1/groups/{group}": { given: {
     /** Id of the group. */
     group: GroupId;
   } & HttpUpdateGroupRequest; ok: EmptyResponse };
-  /** Revokes an open invitation that leads into a group, whichever admin has created it. Only for admins. */
+  /** Revokes any admin's open invitation to a group. Only for admins. */
   "DELETE /v1/groups/{group}/invitations/{id}": { given: {
     /** Id of the group. */
     group: GroupId;
@@ -2462,17 +2462,17 @@ export interface Calls {
     /** Id of the group. */
     group: GroupId;
   }; ok: EmptyResponse };
-  /** Ends the link of a group. Only for admins. */
+  /** Revokes a group's link. Only for admins. */
   "DELETE /v1/groups/{group}/link": { given: {
     /** Id of the group. */
     group: GroupId;
   }; ok: EmptyResponse };
-  /** Creates a link by which users can join a group. Only for admins. */
+  /** Creates a join link for a group. Only for admins. */
   "POST /v1/groups/{group}/link": { given: {
     /** Id of the group. */
     group: GroupId;
   } & CreateGroupLinkRequest; ok: HttpGroupLinkResponse };
-  /** Describes the link of a group, and the open invitations that lead into it. Only for admins. */
+  /** Returns a group's link and open invitations, without secrets. Only for admins. */
   "GET /v1/groups/{group}/links": { given: {
     /** Id of the group. */
     group: GroupId;
@@ -2482,7 +2482,7 @@ export interface Calls {
     /** Id of the group. */
     group: GroupId;
   } & AddMembersRequest; ok: EmptyResponse };
-  /** Removes a member from a group. Only for admins; every member may remove itself. */
+  /** Removes a member. Only for admins, or for that member. */
   "DELETE /v1/groups/{group}/members/{user}": { given: {
     /** Id of the group. */
     group: GroupId;
@@ -2500,18 +2500,18 @@ export interface Calls {
   "GET /v1/groups/{group}/messages": { given: {
     /** Id of the group. */
     group: GroupId;
-    /** Maximum number of messages in the answer, 1 to 200. */
+    /** Page size, 1 to 200. */
     limit?: number;
-    /** Returns only messages before this number. To read older pages, send the value of `next` from the previous answer. */
+    /** Selects the newest messages before this number. */
     before?: number;
-    /** Returns only messages after this number, beginning with the oldest. To read newer pages, send the value of `next` from the previous answer. Without `after`, the answer has the newest messages that match. */
+    /** Selects the oldest messages after this number. Without it, the page has the newest matches. */
     after?: number;
-    /** Number of the newest matching messages to skip. */
+    /** Number of newest matches to skip. Not with `after`. */
     offset?: number;
-    /** Returns only messages accepted at this time or later, in milliseconds since the Unix epoch. */
+    /** Earliest accepted time, in milliseconds since the Unix epoch. */
     since_ms?: number;
   }; ok: MessagesResponse };
-  /** Lists the members of a group with a device at format 1. Only for members. */
+  /** Lists the group members who have a device with format 1. Only for members. */
   "GET /v1/groups/{group}/outdated": { given: {
     /** Id of the group. */
     group: GroupId;
@@ -2521,70 +2521,70 @@ export interface Calls {
     /** Id of the group. */
     group: GroupId;
   }; ok: GroupReceiptsResponse };
-  /** Lists the caller's invitations, the oldest first. */
+  /** Lists the caller's invitations, oldest first. */
   "GET /v1/invitations": { given: {}; ok: InvitationList };
-  /** Creates an invitation: a link with which people can register and join groups. */
+  /** Creates an invitation link, with which people register and join groups. */
   "POST /v1/invitations": { given: CreateInvitationRequest; ok: NewInvitation };
   /** Joins the groups of an invitation with an existing account. */
   "POST /v1/invitations/accept": { given: SecretRequest; ok: InvitationPreview };
-  /** Describes an invitation without using it. */
+  /** Previews an invitation without redeeming it. */
   "POST /v1/invitations/preview": { given: SecretRequest; ok: InvitationPreview };
-  /** Revokes an invitation of the caller. Accounts that it has created stay. */
+  /** Revokes one of the caller's invitations. Accounts created with it remain. */
   "DELETE /v1/invitations/{id}": { given: {
     /** Id of the invitation. */
     id: string;
   }; ok: void };
-  /** Takes one key package of each device of several users. */
+  /** Claims one key package for each device of several users. */
   "POST /v1/keys": { given: KeyBatchRequest; ok: KeyBatchResponse };
-  /** Logs a user in with a password and returns an access token. */
+  /** Logs a user in with a password. */
   "POST /v1/login": { given: LoginRequest; ok: TokenResponse };
-  /** Revokes the access token of this request, or with `everywhere: true` all tokens of the user. */
+  /** Revokes the tokens of this login, or with `everywhere: true` all tokens of the user. */
   "POST /v1/logout": { given: LogoutRequest | null; ok: void };
   /** Revokes all access tokens of the user, except those of this login. */
   "POST /v1/logout/others": { given: {}; ok: void };
-  /** Returns the address of the media service, for uploads and downloads of files. */
+  /** Returns the URL of the media service. */
   "GET /v1/media": { given: {}; ok: Information };
   /** Returns a file, or a part of it. */
   "GET /v1/media/{id}": { given: {
     /** Id of the file. */
     id: string;
-    /** End of a signed link, in milliseconds since the Unix epoch. */
+    /** Expiry of a signed link, in milliseconds since the Unix epoch. */
     until?: number;
-    /** Signature of a signed link. Such a request needs no token. */
+    /** Signature of a signed link, which replaces the token. */
     sig?: string;
-    /** Whether the node may answer with a redirect to a content delivery network or bucket. Default true. */
+    /** Whether the node may redirect to a CDN or bucket. Default: `true`. */
     redirect?: boolean;
   }; ok: void };
-  /** Uploads a whole file in one request, for scripts: `curl -T FILE`. */
+  /** Uploads a whole file in one request. */
   "PUT /v1/media/{id}": { given: {
     /** SHA-256 of the file. */
     id: string;
   }; ok: StoredFile };
-  /** Restarts the retention time of a file, as for a new one. */
+  /** Restarts the retention period of a file. */
   "POST /v1/media/{id}/keep": { given: {
     /** Id of the file. */
     id: string;
-    /** Expected stored size, in bytes. A larger file is refused, and costs the caller no storage. */
+    /** Expected stored size, in bytes. A larger file is refused, and uses none of the caller's quota. */
     size_max?: number;
   }; ok: Kept };
-  /** Returns a link to a file. The link works without a token, for 6 to 12 hours. */
+  /** Returns a signed link to a file, which works without a token for 6 to 12 hours. */
   "POST /v1/media/{id}/link": { given: {
     /** Id of the file. */
     id: string;
   }; ok: SignedLink };
   /** Reads the messages of all conversations of the caller, in pages. */
   "GET /v1/messages": { given: {
-    /** Returns only messages sent by this user. */
+    /** Only messages from this user. */
     from?: UserId;
-    /** Maximum number of messages in the answer, 1 to 200. */
+    /** Page size, 1 to 200. */
     limit?: number;
-    /** Returns only messages before this number. To read older pages, send the value of `next` from the previous answer. */
+    /** Selects the newest messages before this number. */
     before?: number;
-    /** Returns only messages after this number, beginning with the oldest. To read newer pages, send the value of `next` from the previous answer. Without `after`, the answer has the newest messages that match. */
+    /** Selects the oldest messages after this number. Without it, the page has the newest matches. */
     after?: number;
-    /** Number of the newest matching messages to skip. */
+    /** Number of newest matches to skip. Not with `after`. */
     offset?: number;
-    /** Returns only messages accepted at this time or later, in milliseconds since the Unix epoch. */
+    /** Earliest accepted time, in milliseconds since the Unix epoch. */
     since_ms?: number;
   }; ok: MessagesResponse };
   /** Sends a message to a user or a group. */
@@ -2593,7 +2593,7 @@ export interface Calls {
   "DELETE /v1/messages/{mid}": { given: {
     /** Id of the message. */
     mid: MessageId;
-    /** Always `true`: the message is erased for all users. */
+    /** Must be `true`. */
     everyone: string;
   }; ok: void };
   /** Returns one message that the caller has sent or received. */
@@ -2607,9 +2607,9 @@ export interface Calls {
   "GET /v1/passkeys": { given: {}; ok: PasskeyList };
   /** Adds a passkey to the caller's account. Requires the password or another passkey. */
   "POST /v1/passkeys": { given: AddPasskeyRequest; ok: PasskeySummary };
-  /** Returns a challenge for `navigator.credentials`, valid once and for 10 minutes on any node. */
+  /** Returns a single-use challenge for `navigator.credentials`, valid for 10 minutes on any node. */
   "POST /v1/passkeys/challenge": { given: ChallengeRequest; ok: ChallengeResponse };
-  /** Logs a user in with a passkey and returns an access token. */
+  /** Logs a user in with a passkey. */
   "POST /v1/passkeys/login": { given: PasskeyLoginRequest; ok: TokenResponse };
   /** Removes a passkey of the caller. Access tokens stay valid. */
   "DELETE /v1/passkeys/{id}": { given: {
@@ -2626,23 +2626,23 @@ export interface Calls {
   "PATCH /v1/profile": { given: UpdateProfileRequest; ok: HttpProfileResponse };
   /** Reports that a browser has announced all unread conversations after a push. */
   "POST /v1/push/looks": { given: ReportLookRequest; ok: void };
-  /** Lists the conversations about which the caller's browsers get no notifications. */
+  /** Lists the caller's muted conversations. */
   "GET /v1/push/mutes": { given: {}; ok: MutesResponse };
-  /** Stops or resumes the notifications of all the caller's browsers about conversations. */
+  /** Mutes or unmutes conversations for all the caller's browsers. */
   "PATCH /v1/push/mutes": { given: UpdateMutesRequest; ok: void };
   /** Sends a test notification to a browser. */
   "POST /v1/push/test": { given: PushTestRequest; ok: PushTestResponse };
-  /** Logs a user in with a spare key and returns an access token. */
+  /** Logs a user in with a spare key. */
   "POST /v1/recover": { given: RecoverRequest; ok: TokenResponse };
-  /** Returns a challenge for a spare key, valid once and for 10 minutes on any node. */
+  /** Returns a single-use challenge for a spare key, valid for 10 minutes on any node. */
   "POST /v1/recover/challenge": { given: {}; ok: RecoveryChallenge };
   /** Creates an account and logs the new user in. */
   "POST /v1/register": { given: RegisterRequest; ok: TokenResponse };
-  /** Reports a user or a group to the operator. */
+  /** Reports a user or a group to the operator. Requires `cid` or an `Idempotency-Key` header. */
   "POST /v1/reports": { given: CreateReportRequest; ok: NewReport };
-  /** Uses a reset link: replaces the password and all passkeys, and logs the user in. */
+  /** Redeems a reset link: replaces the password and all passkeys, and logs the user in. */
   "POST /v1/reset": { given: ResetRequest; ok: TokenResponse };
-  /** Describes a reset link without using it. */
+  /** Previews a reset link without redeeming it. */
   "POST /v1/reset/preview": { given: SecretRequest; ok: ResetPreview };
   /** Returns the caller's privacy settings. */
   "GET /v1/settings": { given: {}; ok: SettingsResponse };
@@ -2650,40 +2650,40 @@ export interface Calls {
   "PATCH /v1/settings": { given: UpdateSettingsRequest; ok: SettingsResponse };
   /** Returns whether the caller is listed in the directory. */
   "GET /v1/settings/directory": { given: {}; ok: DirectorySettingResponse };
-  /** Leaves the directory, or returns to it. */
+  /** Sets whether the caller is listed in the directory. */
   "PUT /v1/settings/directory": { given: UpdateDirectorySettingRequest; ok: DirectorySettingResponse };
-  /** Returns the ways to get an account and to log in. */
+  /** Returns the available registration and login methods. */
   "GET /v1/sign-in": { given: {}; ok: SignInOptions };
   /** Opens a WebSocket connection. */
   "GET /v1/socket": { given: {}; ok: void };
   /** Lists the caller's spare keys. */
   "GET /v1/spares": { given: {}; ok: SpareKeyList };
-  /** Brings back the caller's device chain that an older token has replaced within 14 days. */
+  /** Restores the caller's device chain, if an older token replaced it within the last 14 days. */
   "POST /v1/spares/undo": { given: UndoRequest; ok: void };
   /** Stores the record of one of the caller's active spare keys. */
   "PUT /v1/spares/{name}": { given: {
     /** Name of the spare key. */
     name: DeviceId;
   } & StoreSpareKeyRequest; ok: void };
-  /** Exchanges the code of the identity provider for the user's name and a ticket. */
+  /** Exchanges the identity provider's code for a user name and a ticket. */
   "POST /v1/sso/code": { given: SsoCodeRequest; ok: SsoTicket };
-  /** Begins a login through the identity provider (OpenID Connect). */
+  /** Starts a single sign-on (OpenID Connect). */
   "POST /v1/sso/start": { given: SsoStartRequest; ok: SsoStart };
-  /** Exchanges the ticket of a single sign-on for the access token of a device. */
+  /** Exchanges a single sign-on ticket for an access token. */
   "POST /v1/sso/token": { given: SsoTokenRequest; ok: TokenResponse };
-  /** Returns the given users whose messages to the caller are message requests. */
+  /** Returns which of the given users are strangers, whose messages are message requests. */
   "GET /v1/strangers": { given: {
     /** Names of 1 to 100 users, separated by commas. */
     users: string;
   }; ok: StrangersResponse };
-  /** Exchanges a valid access token for a new one with a later expiry time. */
+  /** Renews an access token. */
   "POST /v1/token": { given: {}; ok: TokenResponse };
   /** Lists the conversations whose messages the caller's log has dropped. */
   "GET /v1/trimmed": { given: {
-    /** Returns only conversations with a dropped entry after this number of the caller's log. */
+    /** Only conversations with a dropped entry after this log position. */
     after?: number;
   }; ok: TrimmedResponse };
-  /** Returns credentials for the relay of calls. */
+  /** Returns credentials for the call relay. */
   "GET /v1/turn": { given: {}; ok: TurnResponse };
   /** Starts an upload (tus 1.0, extension *creation*). */
   "POST /v1/uploads": { given: {}; ok: void };
@@ -2692,7 +2692,7 @@ export interface Calls {
     /** Name of the upload. */
     upload: string;
   }; ok: void };
-  /** Returns the offset at which an upload continues (tus 1.0). */
+  /** Returns the offset at which an upload resumes (tus 1.0). */
   "HEAD /v1/uploads/{upload}": { given: {
     /** Name of the upload. */
     upload: string;
@@ -2706,7 +2706,7 @@ export interface Calls {
   "GET /v1/users/{user}/devices": { given: {
     /** Name of the user. */
     user: UserId;
-    /** `true` adds the chains that a new chain, an undo or the deletion of the account has ended. */
+    /** `true` adds the chains ended by a new chain, an undo or the account's deletion. */
     ended?: boolean;
   }; ok: DeviceChainResponse };
   /** Returns the age of a user's account, and the groups that the user shares with the caller. */
@@ -2714,7 +2714,7 @@ export interface Calls {
     /** Name of the user. */
     user: UserId;
   }; ok: IntroductionResponse };
-  /** Takes one key package of each device of a user. */
+  /** Claims one key package for each device of a user. */
   "POST /v1/users/{user}/keys": { given: {
     /** Name of the user. */
     user: UserId;
