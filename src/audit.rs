@@ -142,7 +142,7 @@ pub fn read(filter: &Filter) -> io::Result<EventPage> {
 
 /// Returns the next bytes of the last rotated file and the present one, in this order. Empty at their
 /// end, and without an audit log. Blocks while it reads.
-pub fn read_bytes(from: u64) -> io::Result<Vec<u8>> {
+pub(crate) fn read_bytes(from: u64) -> io::Result<Vec<u8>> {
     let Some(log) = LOG.get() else { return Ok(Vec::new()) };
     flush();
     reader::read_bytes(&log.path, from)
@@ -152,7 +152,10 @@ pub fn read_bytes(from: u64) -> io::Result<Vec<u8>> {
 ///
 /// This is no `async fn`, because its future would have room for `request` twice. Each connection
 /// would then need several KiB more.
-pub fn of_client<F: Future>(client: Option<IpAddr>, request: F) -> impl Future<Output = F::Output> {
+pub(crate) fn of_client<F: Future>(
+    client: Option<IpAddr>,
+    request: F,
+) -> impl Future<Output = F::Output> {
     REQUEST.scope(Request { client, ..Request::default() }, request)
 }
 
@@ -164,18 +167,18 @@ pub fn about(user: &UserId) {
 }
 
 /// Names the invitation of the present request, for its events.
-pub fn about_invitation(id: InvitationId) {
+pub(crate) fn about_invitation(id: InvitationId) {
     let _nobody_logs = REQUEST.try_with(|request| request.invitation.set(id));
 }
 
 /// Names the bot that the present request manages, for its events.
-pub fn about_bot(bot: &UserId) {
+pub(crate) fn about_bot(bot: &UserId) {
     let _nobody_logs = REQUEST.try_with(|request| request.bot.set(bot.clone()));
 }
 
 /// Returns whether the user of the present request is known.
 #[must_use]
-pub fn knows_user() -> bool {
+pub(crate) fn knows_user() -> bool {
     REQUEST.try_with(|request| request.user.get().is_some()).unwrap_or_default()
 }
 

@@ -375,7 +375,7 @@ impl Process {
     /// Returns the number of worker threads for a process that may use this many cores. The other
     /// half of the cores serves the journal, checkpoints, files and the kernel.
     #[must_use]
-    pub fn workers_on(&self, cores: usize) -> usize {
+    pub(crate) fn workers_on(&self, cores: usize) -> usize {
         /// One journal writer serves about this many busy workers.
         const DEFAULT_MAX: usize = 8;
         if self.lanes == 0 { (cores / 2).clamp(1, DEFAULT_MAX) } else { self.lanes.into() }
@@ -442,7 +442,7 @@ impl Config {
 
     /// Returns the hosts for which a node needs a certificate, each once. That of `url` is the first.
     #[must_use]
-    pub fn https_hosts(&self, own: &Node) -> Vec<String> {
+    pub(crate) fn https_hosts(&self, own: &Node) -> Vec<String> {
         let mut hosts = own.https_hosts();
         for host in node::https_hosts(own.node_url.iter().chain(&self.http.former_urls)) {
             if !hosts.contains(&host) {
@@ -454,7 +454,7 @@ impl Config {
 
     /// Returns the maximum number of passwords hashed at the same time.
     #[must_use]
-    pub fn logins_parallel(&self) -> usize {
+    pub(crate) fn logins_parallel(&self) -> usize {
         match self.limits.logins_parallel {
             0 => std::thread::available_parallelism().map_or(1, std::num::NonZero::get),
             n => n as usize,

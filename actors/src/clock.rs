@@ -79,7 +79,7 @@ pub fn until_multiple(every: Duration) -> Duration {
 /// Like `until_multiple`, but for the times `phase` before the multiples.
 #[must_use]
 #[expect(clippy::disallowed_methods, reason = "the one reader of the clock")]
-pub fn until_phase(every: Duration, phase: Duration) -> Duration {
+pub(crate) fn until_phase(every: Duration, phase: Duration) -> Duration {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     rest_of_period(since + phase, every)
 }

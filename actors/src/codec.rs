@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 /// Maximum memory that one decoded value may allocate, in bytes. Far above any valid packet or
 /// stored value.
-pub const DECODED_BYTES_MAX: usize = 8 * 1024 * 1024;
+pub(crate) const DECODED_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Maximum memory that decoding a shard's head or a log entry may allocate, in bytes. Both may be
 /// very long. Only this cluster writes them, and their parts carry checksums.
@@ -117,7 +117,7 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 }
 
 /// Encodes a value like `encode`, with `prefix` in front of it.
-pub fn encode_after<T: Serialize>(prefix: &[u8], value: &T) -> Vec<u8> {
+pub(crate) fn encode_after<T: Serialize>(prefix: &[u8], value: &T) -> Vec<u8> {
     collect(|bytes| {
         bytes.extend_from_slice(prefix);
         append(bytes, value);
@@ -153,7 +153,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, BadBytes> {
 }
 
 /// Decodes a value written by `encode`. Also returns the bytes after it.
-pub fn decode_start<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), BadBytes> {
+pub(crate) fn decode_start<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), BadBytes> {
     let (value, used) =
         bincode::serde::decode_from_slice(bytes, config()).map_err(|_| BadBytes::Malformed)?;
     Ok((value, bytes.get(used..).unwrap_or_default()))
@@ -186,7 +186,7 @@ pub fn append<T: Serialize>(bytes: &mut Vec<u8>, value: &T) {
 }
 
 /// Decodes all values that `append` has written to `bytes`.
-pub fn decode_all<T: DeserializeOwned>(mut bytes: &[u8]) -> Result<Vec<T>, BadBytes> {
+pub(crate) fn decode_all<T: DeserializeOwned>(mut bytes: &[u8]) -> Result<Vec<T>, BadBytes> {
     let mut values = Vec::new();
     while !bytes.is_empty() {
         let (value, used) =

@@ -197,13 +197,13 @@ impl UserId {
 
     /// Returns the owner of a user's kept invitations to MLS groups.
     #[must_use]
-    pub fn of_kept_invitations(user: &Self) -> Self {
+    pub(crate) fn of_kept_invitations(user: &Self) -> Self {
         Owner::KeptInvitations.of(user)
     }
 
     /// Returns the owner of the reports that a user has sent.
     #[must_use]
-    pub fn of_reports(user: &Self) -> Self {
+    pub(crate) fn of_reports(user: &Self) -> Self {
         Owner::Reports.of(user)
     }
 
@@ -215,7 +215,7 @@ impl UserId {
 
     /// Returns the owner of the total size of a user's files.
     #[must_use]
-    pub fn of_file_usage(user: &Self) -> Self {
+    pub(crate) fn of_file_usage(user: &Self) -> Self {
         Owner::FileUsage.of(user)
     }
 

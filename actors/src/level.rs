@@ -248,7 +248,7 @@ impl KnownLevels {
     }
 
     /// Sets the other nodes. New ones have not reported.
-    pub fn set_others(&self, others: &[NodeId], now: Duration) {
+    pub(crate) fn set_others(&self, others: &[NodeId], now: Duration) {
         let mut known = self.known();
         let before = known.common();
         let newest = |node: &NodeId| (*node, known.others.get(node).copied().flatten());

@@ -15,7 +15,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use content::{Content, Extra, TTL_S};
-pub use entry::{Entry, EntryKind, EntryMark, REFERENCES_MAX};
+pub(crate) use entry::REFERENCES_MAX;
+pub use entry::{Entry, EntryKind, EntryMark};
 pub use erasure::ErasureTarget;
 pub use limit::Limit;
 pub use refusal::Refusal;
@@ -97,7 +98,7 @@ pub struct Send {
 impl Send {
     /// Returns the hashes of the `cid` and the message.
     #[must_use]
-    pub fn cid_use(&self) -> CidUse {
+    pub(crate) fn cid_use(&self) -> CidUse {
         CidUse::new(&self.cid, &self.to, &self.content)
     }
 }

@@ -23,9 +23,8 @@ pub use heartbeat::{Beat, ShardHealth};
 pub use presence::{AttentionReport, Presence, PresenceRequest, Typing};
 pub use profiles::{ProfileChange, ProfilesRequest};
 pub use questions::*;
-pub use reservation::{
-    CID_LEASE, Cost, GroupClaim, GroupClaimKind, MessageClaim, Reserved, Verdict,
-};
+pub(crate) use reservation::CID_LEASE;
+pub use reservation::{Cost, GroupClaim, GroupClaimKind, MessageClaim, Reserved, Verdict};
 pub(crate) use wire::Handler;
 pub use wire::Wire;
 

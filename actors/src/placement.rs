@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use crate::ids::{NodeId, ShardId};
 
-pub use balancer::balance;
+pub(crate) use balancer::balance;
 pub use file_layout::FileLayout;
 pub use zones::Zones;
 

@@ -15,7 +15,7 @@ pub enum Verdict {
 /// Restart counter of one child, or of several together. Allows at most `max` restarts within any
 /// `window`.
 #[derive(Debug, Clone)]
-pub struct Restarts {
+pub(crate) struct Restarts {
     max: usize,
     window: Duration,
     deaths: VecDeque<Duration>,
@@ -24,12 +24,12 @@ pub struct Restarts {
 impl Restarts {
     /// Creates a counter that allows `max` restarts within any `window`.
     #[must_use]
-    pub fn new(max: usize, window: Duration) -> Self {
+    pub(crate) fn new(max: usize, window: Duration) -> Self {
         Self { max, window, deaths: VecDeque::new() }
     }
 
     /// Decides about a failure at `now`, a time from any monotonic clock.
-    pub fn allow(&mut self, now: Duration) -> Verdict {
+    pub(crate) fn allow(&mut self, now: Duration) -> Verdict {
         while self.deaths.front().is_some_and(|first| now.saturating_sub(*first) >= self.window) {
             self.deaths.pop_front();
         }

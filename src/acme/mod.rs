@@ -48,7 +48,7 @@ use store::Store;
 pub use rules::Cause;
 
 /// Certificates of one node.
-pub struct Acme {
+pub(crate) struct Acme {
     authority: Authority,
     /// One renewal for each name. The name in `url` is the first.
     renewals: Vec<Renewal>,
@@ -116,7 +116,7 @@ fn names(config: &config::Config, own: &config::Node) -> Vec<String> {
 
 impl Acme {
     /// Reads the last certificates from the data directory.
-    pub fn open(
+    pub(crate) fn open(
         settings: &config::Acme,
         config: &config::Config,
         own: &config::Node,
@@ -130,19 +130,19 @@ impl Acme {
     }
 
     /// Gets and renews the certificates. Never returns.
-    pub async fn run(&self, router: Router) {
+    pub(crate) async fn run(&self, router: Router) {
         let store = self.store.get_or_init(|| Store::new(router, self.authority.directory()));
         join_all(self.renewals.iter().map(|renewal| renewal.run(store, &self.authority))).await;
     }
 
     /// Ends the pause after a failed order, unless the authority has asked for that pause.
-    pub fn retry_now(&self) {
+    pub(crate) fn retry_now(&self) {
         self.renewals.iter().for_each(Renewal::retry_now);
     }
 
     /// Sets whether a name leads to this node. Otherwise the node orders nothing for it, because
     /// authorities limit failed validations. Returns whether clients can use the name.
-    pub fn set_reachable(&self, name: &str, is_reachable: bool, now: Timestamp) -> bool {
+    pub(crate) fn set_reachable(&self, name: &str, is_reachable: bool, now: Timestamp) -> bool {
         let renewal = self.renewals.iter().skip(1).find(|one| one.name() == canonical(name));
         let Some(renewal) = renewal else { return false };
         renewal.set_suspended(!is_reachable);
@@ -151,7 +151,7 @@ impl Acme {
 
     /// Returns the state of the certificate for each name that leads to this node.
     #[must_use]
-    pub fn status(&self) -> Vec<Status> {
+    pub(crate) fn status(&self) -> Vec<Status> {
         self.renewals.iter().filter(|one| !one.is_suspended()).map(Renewal::status).collect()
     }
 }

@@ -53,7 +53,7 @@ pub struct BackupView {
 }
 
 /// Backups of the cluster, as known to this node.
-pub struct Backups {
+pub(crate) struct Backups {
     name: String,
     cluster: Cluster,
     incarnations: IncarnationStore,
@@ -71,7 +71,7 @@ pub struct Backups {
 impl Backups {
     /// Reads the time of the last backup from the data directory.
     #[must_use]
-    pub fn open(
+    pub(crate) fn open(
         config: &Config,
         own: &Node,
         cluster: Cluster,
@@ -107,13 +107,13 @@ impl Backups {
     }
 
     /// Returns the state of the backups. The results of other nodes are some seconds old.
-    pub fn status(&self) -> BackupStatus {
+    pub(crate) fn status(&self) -> BackupStatus {
         let last = self.last.lock().unwrap_or_else(PoisonError::into_inner).map(|at| at.0);
         self.known.lock().unwrap_or_else(PoisonError::into_inner).status(last)
     }
 
     /// Reads the schedule regularly. Never returns.
-    pub async fn follow_schedule(self: Arc<Self>) {
+    pub(crate) async fn follow_schedule(self: Arc<Self>) {
         loop {
             let _stays_outdated = self.change_schedule(|_, _| {}).await;
             tokio::time::sleep(clock::until_multiple(SCHEDULE_EVERY)).await;
@@ -138,7 +138,7 @@ impl Backups {
     }
 
     /// Returns the calls of a backup. They check no token: the caller adds this.
-    pub fn routes(self: &Arc<Self>) -> Router {
+    pub(crate) fn routes(self: &Arc<Self>) -> Router {
         Router::new()
             .route("/admin/backup", post(begin))
             .route("/admin/backup/shards/{shard}", post(step))
@@ -149,7 +149,7 @@ impl Backups {
     }
 
     /// Adopts later backups from the other nodes, and updates the metric. Never returns.
-    pub async fn keep(self: Arc<Self>) {
+    pub(crate) async fn keep(self: Arc<Self>) {
         loop {
             let now = self.cluster.agreed();
             let is_possible = |at: &Timestamp| at.since(now) < AHEAD_MAX;

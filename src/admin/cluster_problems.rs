@@ -199,7 +199,7 @@ pub fn joining(view: &ClusterView) -> (usize, Vec<&str>) {
 /// Returns the number of shards that have a leader and lose it with one more node. A shard without
 /// other replicas always counts.
 #[must_use]
-pub fn at_risk(view: &ClusterView) -> usize {
+pub(crate) fn at_risk(view: &ClusterView) -> usize {
     let idle = view.nodes.iter().filter(|node| stores_nothing(node));
     let down: Vec<&str> = idle.map(|node| node.name.as_str()).chain(down(view)).collect();
     let is_at_risk = |shard: &&ShardView| {

@@ -28,7 +28,7 @@ pub struct StopInProgress;
 type Node = (Arc<dyn StatusSource>, Arc<dyn Drain>);
 
 /// Returns the calls about the drain. They check no token: the caller adds this.
-pub fn drain_routes<O: StatusSource + 'static, D: Drain + 'static>(
+pub(crate) fn drain_routes<O: StatusSource + 'static, D: Drain + 'static>(
     observed: &Arc<O>,
     drain: &Arc<D>,
 ) -> Router {

@@ -22,7 +22,7 @@ use crate::api::{Code, Problem};
 use crate::config::{Config, Node};
 
 /// Rules for one admin listener.
-pub struct Guard {
+pub(crate) struct Guard {
     tokens: AdminTokens,
     /// Whether the listener is reachable only from this machine.
     is_local: bool,
@@ -46,7 +46,7 @@ pub(super) enum Subject {
 impl Guard {
     /// Returns the rules for the admin listener of the node `own`.
     #[must_use]
-    pub fn new(config: &Config, own: &Node) -> Self {
+    pub(crate) fn new(config: &Config, own: &Node) -> Self {
         let is_local = own.admin_listen.ip().is_loopback();
         Self {
             tokens: AdminTokens::of(config),

@@ -93,7 +93,7 @@ impl Recorder {
 
     /// Moves samples into buckets every 5 s, which bounds the memory of histograms. Runs until
     /// dropped.
-    pub async fn upkeep(self) {
+    pub(crate) async fn upkeep(self) {
         let mut tick = tokio::time::interval(UPKEEP);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -104,7 +104,7 @@ impl Recorder {
 
     /// Returns the metrics that the operator's page shows, by name and labels.
     #[must_use]
-    pub fn selected(&self) -> Vec<(String, f64)> {
+    pub(crate) fn selected(&self) -> Vec<(String, f64)> {
         let text = self.render();
         let read = |line: &str| {
             let (series, value) = line.rsplit_once(' ')?;

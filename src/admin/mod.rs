@@ -70,19 +70,20 @@ use guard::{Subject, guard};
 pub(crate) use actor_tree::owner_routes as actor_routes;
 pub use actor_tree::{ActorBranch, ActorTrees, ActorView, NodeActors, OwnerActors};
 pub use alerts::{Alerts, AlertsView};
-pub use backup::{BackupView, Backups};
+pub use backup::BackupView;
+pub(crate) use backup::Backups;
 pub use backup_schedule::{
     BackupBucket, BackupRun, BackupSchedule, BackupStatus, NewBackupSchedule,
 };
 pub use certificates::CertificateView;
 pub(crate) use clock_steps::ClockSteps;
-pub use cluster_problems::{
-    at_risk, joining, leaderless, lost_majority, lost_without, missing, needed,
-};
+pub(crate) use cluster_problems::at_risk;
+pub use cluster_problems::{joining, leaderless, lost_majority, lost_without, missing, needed};
 pub use damage::is_stopped_by_damage;
 pub(crate) use damage::problems as damage_problems;
-pub use drain::{Drain, StopInProgress, drain_routes};
-pub use guard::Guard;
+pub(crate) use drain::drain_routes;
+pub use drain::{Drain, StopInProgress};
+pub(crate) use guard::Guard;
 pub(crate) use heartbeat::Heartbeat;
 pub(crate) use hints::Hints;
 pub use metrics_recorder::{Recorder, RecorderTaken};
@@ -92,7 +93,8 @@ pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 pub use rollback::RenewalView;
 pub(crate) use rollback::Rollback;
-pub use safety::{DomainView, LossView, admission_warning, record_type, warnings};
+pub(crate) use safety::admission_warning;
+pub use safety::{DomainView, LossView, record_type, warnings};
 pub(crate) use safety::{outdated_address, proxy_warning, relay_warning};
 pub(crate) use scrub::routes as scrub_routes;
 pub use scrub::{NodeScrubView, ScrubRequest, ScrubView};
@@ -104,7 +106,8 @@ pub use view::{
     BadLinkView, ClusterView, FilesView, LevelView, MetricsView, MissingView, NodeState, NodeView,
     Part, ProblemView, ReplicaView, SessionView, ShardView, UnfitView, WhereQuery, WhereView,
 };
-pub use zones::{ZoneView, add_zones, zone_lines};
+pub(crate) use zones::add_zones;
+pub use zones::{ZoneView, zone_lines};
 
 /// Access to the state of the node.
 pub trait StatusSource: Send + Sync {

@@ -133,7 +133,7 @@ impl Nodes {
     }
 
     /// Gives a new or small cluster its configured zones. Ends with the first change of the map.
-    pub async fn adopt_first_zones(self: Arc<Self>) {
+    pub(crate) async fn adopt_first_zones(self: Arc<Self>) {
         let cluster = &self.cluster;
         while cluster.map().is_first() && cluster.configured_zones().of(cluster.me()).is_some() {
             tokio::time::sleep(ADOPT_EVERY).await;

@@ -195,7 +195,7 @@ pub(crate) fn proxy_warning(url: &str, hairpin: &Path) -> MissingView {
 
 /// Returns a warning if single sign-on opens a closed server.
 #[must_use]
-pub fn admission_warning(auth: &Auth) -> Option<MissingView> {
+pub(crate) fn admission_warning(auth: &Auth) -> Option<MissingView> {
     let text = "everybody who can sign in at the identity provider gets an account";
     let action = "choose these people in [auth.issuer.admit], or set `everybody = true` there";
     auth.lacks_admission()

@@ -23,7 +23,7 @@ pub struct ZoneView {
 
 /// Adds the zones of the map to a view that has its nodes, shards and files. `configured` are the
 /// zones that the reachable nodes report.
-pub fn add_zones(view: &mut ClusterView, map: &ClusterMap, configured: &Zones) {
+pub(crate) fn add_zones(view: &mut ClusterView, map: &ClusterMap, configured: &Zones) {
     let all: Vec<NodeId> = map.nodes.keys().copied().collect();
     let zone = |name: &str| {
         let inside = all.iter().filter(|node| map.zones.of(**node) == Some(name));

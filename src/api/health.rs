@@ -55,7 +55,7 @@ pub(crate) fn api_routes() -> OpenApiRouter<Ready> {
 
 /// Routes of a node that is still starting. Health checks are answered at once. All other requests
 /// wait up to `START_WAIT` for the routes of the started node.
-pub fn while_starting(started: watch::Receiver<Option<Router>>) -> Router {
+pub(crate) fn while_starting(started: watch::Receiver<Option<Router>>) -> Router {
     let refuse = async || Problem::new(Code::Unavailable, STARTING).after(Duration::from_secs(1));
     let refusing = Router::new().fallback(refuse).layer(from_fn(request_context));
     let wait = move |request: Request<Body>| {

@@ -46,11 +46,12 @@ pub(crate) use audit_events::audited;
 pub(crate) use backup_files::{BACKUP_LINES_MAX, BackupFiles, CheckedFiles};
 pub use list_page::ListPage;
 pub(crate) use list_page::{ASKED_AT_ONCE, Position};
-pub use problem::{Code, Problem};
+pub use problem::Code;
+pub(crate) use problem::Problem;
 pub(crate) use request_shares::within_shares;
 
 /// Returns the present client URLs of all nodes.
-pub type NodeUrls = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
+pub(crate) type NodeUrls = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
 
 /// Detail of the problem for a path without a route.
 pub(crate) const UNKNOWN_PATH: &str = "no resource has this path; check the URL";
@@ -190,6 +191,6 @@ pub(crate) fn finish(routes: Router) -> Router {
 
 /// Address of the client, for the rate limiters.
 #[must_use]
-pub fn peer_of(request: &Request<Body>) -> Option<SocketAddr> {
+pub(crate) fn peer_of(request: &Request<Body>) -> Option<SocketAddr> {
     request.extensions().get::<Peer>().map(|peer| peer.0)
 }

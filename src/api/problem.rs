@@ -39,7 +39,7 @@ pub(crate) const fn status(code: Code) -> StatusCode {
 
 /// Error answer of the HTTP API.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Problem {
+pub(crate) struct Problem {
     code: Code,
     status: StatusCode,
     detail: Cow<'static, str>,
@@ -73,7 +73,7 @@ impl Problem {
     }
 
     /// Creates a problem with the usual status of its code.
-    pub fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Self {
+    pub(crate) fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Self {
         Self {
             code,
             status: status(code),
@@ -88,20 +88,20 @@ impl Problem {
 
     /// Creates a `bad_request` about a field, parameter or header. `must` continues the sentence
     /// after the name, such as "must be a string" or "is missing".
-    pub fn field(field: &'static str, must: &str) -> Self {
+    pub(crate) fn field(field: &'static str, must: &str) -> Self {
         let detail = format!("invalid request: `{field}` {must}");
         Self { field: Some(field), ..Self::new(Code::BadRequest, detail) }
     }
 
     /// Replaces the HTTP status by a more precise one.
     #[must_use]
-    pub fn status(self, status: StatusCode) -> Self {
+    pub(crate) fn status(self, status: StatusCode) -> Self {
         Self { status, ..self }
     }
 
     /// Adds the name of the wrong field.
     #[must_use]
-    pub fn of(self, field: &'static str) -> Self {
+    pub(crate) fn of(self, field: &'static str) -> Self {
         Self { field: Some(field), ..self }
     }
 
@@ -112,19 +112,19 @@ impl Problem {
 
     /// Adds the name of the limit that was reached. The answer counts in the metric of that limit.
     #[must_use]
-    pub fn limit(self, limit: &'static str) -> Self {
+    pub(crate) fn limit(self, limit: &'static str) -> Self {
         Self { limit: Some(limit), ..self }
     }
 
     /// Adds the time after which a retry can succeed.
     #[must_use]
-    pub fn after(self, wait: Duration) -> Self {
+    pub(crate) fn after(self, wait: Duration) -> Self {
         Self { retry_after: Some(wait), ..self }
     }
 
     /// Creates the problem for a failure of the server. The cause goes to the log, not to the
     /// client.
-    pub fn internal() -> Self {
+    pub(crate) fn internal() -> Self {
         let detail = "the server failed to answer; try again, or tell the operator the request id";
         Self::new(Code::Internal, detail)
     }

@@ -35,11 +35,11 @@ type AnswerCell = Arc<Answers>;
 
 /// Logins and revoked tokens of the users who have just sent requests.
 #[derive(Debug, Default)]
-pub struct AccessCache(Mutex<HashMap<UserId, (Instant, AnswerCell)>>);
+pub(crate) struct AccessCache(Mutex<HashMap<UserId, (Instant, AnswerCell)>>);
 
 impl AccessCache {
     /// Refuses a token that was revoked.
-    pub async fn check(
+    pub(crate) async fn check(
         &self,
         verified: &VerifiedToken,
         mailboxes: &dyn Mailboxes,
@@ -57,7 +57,7 @@ impl AccessCache {
 
     /// Forgets a user whose tokens were revoked by a request to this node. The next request is then
     /// checked at once.
-    pub fn forget(&self, user: &UserId) {
+    pub(crate) fn forget(&self, user: &UserId) {
         self.known().remove(user);
     }
 
@@ -104,7 +104,10 @@ pub async fn reopen(
 }
 
 /// Asks the leader for the logins and revoked tokens of a user. A user without a mailbox has none.
-pub async fn access_of(user: &UserId, mailboxes: &dyn Mailboxes) -> Result<Arc<Access>, Refusal> {
+pub(crate) async fn access_of(
+    user: &UserId,
+    mailboxes: &dyn Mailboxes,
+) -> Result<Arc<Access>, Refusal> {
     match mailboxes.request(user, GetAccess).await {
         Err(Refusal::NotFound) => Ok(Arc::default()),
         access => access.map(Arc::from),

@@ -294,6 +294,6 @@ pub(super) async fn describe(name: &UserId, identity: &Identity, mailboxes: &dyn
 
 /// Returns whether a stored password is the mark of an issuer's user, who has none.
 #[must_use]
-pub fn is_mark(stored: &str) -> bool {
+pub(crate) fn is_mark(stored: &str) -> bool {
     stored.starts_with(ISSUER_MARK)
 }

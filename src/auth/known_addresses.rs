@@ -14,7 +14,7 @@ const CELLS: usize = 1 << 16;
 
 /// Set of keys with bounded memory, here pairs of user and IP address.
 #[derive(Debug)]
-pub struct KnownAddresses {
+pub(crate) struct KnownAddresses {
     cells: Mutex<Box<[u64]>>,
     hasher: RandomState,
 }
@@ -28,12 +28,12 @@ impl Default for KnownAddresses {
 
 impl KnownAddresses {
     /// Adds a key.
-    pub fn remember<K: Hash>(&self, key: &K) {
+    pub(crate) fn remember<K: Hash>(&self, key: &K) {
         self.with_cell(key, |cell, print| *cell = print);
     }
 
     /// Whether a key was added. Wrongly returns true for another key with a probability of 2⁻⁴⁷.
-    pub fn knows<K: Hash>(&self, key: &K) -> bool {
+    pub(crate) fn knows<K: Hash>(&self, key: &K) -> bool {
         self.with_cell(key, |cell, print| *cell == print)
     }
 

@@ -40,15 +40,18 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
     read(issuer_keys::Form::Jwks) | read(issuer_keys::Form::Pem)
 }
 
-pub use access_cache::{AccessCache, access_of, reopen};
+pub use access_cache::reopen;
+pub(crate) use access_cache::{AccessCache, access_of};
 pub use admission::Invitation;
-pub use identities::{Mailboxes, is_mark};
+pub use identities::Mailboxes;
+pub(crate) use identities::is_mark;
 pub use issuer_keys::KeysRefused;
-pub use known_addresses::KnownAddresses;
-pub use passwords::{PasswordRefused, Passwords, Verdict};
-pub use provider::{Authorization, AuthorizationCode, SignOnRefused};
-pub use rate_limiter::RateLimiter;
+pub(crate) use known_addresses::KnownAddresses;
+pub use passwords::Verdict;
+pub(crate) use passwords::{PasswordRefused, Passwords};
+pub(crate) use provider::{Authorization, AuthorizationCode, SignOnRefused};
+pub(crate) use rate_limiter::RateLimiter;
 pub use refusals::{NotAdmitted, NotRenewed, TokenRefused};
 pub(crate) use tokens::FRESH;
-pub use tokens::sign_on::{ConfirmedLogin, SignOn};
+pub(crate) use tokens::sign_on::SignOn;
 pub use tokens::{IssuedToken, NewLogin, SigningFailed, TokenSource, Tokens, VerifiedToken};

@@ -30,7 +30,7 @@ pub enum Verdict {
 
 /// Reason why a password was not checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum PasswordRefused {
+pub(crate) enum PasswordRefused {
     /// Too many jobs are waiting.
     #[error("too many logins at the same time; try again later")]
     Busy,
@@ -49,7 +49,7 @@ const NOBODY: &str = concat!(
 
 /// Hashes and verifies passwords with limited parallelism.
 #[derive(Debug, Clone)]
-pub struct Passwords {
+pub(crate) struct Passwords {
     turns: Arc<Semaphore>,
     inside: Arc<AtomicUsize>,
     inside_max: usize,
@@ -67,7 +67,7 @@ impl Drop for JobGuard {
 impl Passwords {
     /// Runs up to `parallel` jobs, 1 to 1024, at the same time.
     #[must_use]
-    pub fn new(parallel: usize) -> Self {
+    pub(crate) fn new(parallel: usize) -> Self {
         let parallel = parallel.clamp(1, 1_024);
         Self {
             turns: Arc::new(Semaphore::new(parallel)),
@@ -82,12 +82,12 @@ impl Passwords {
     }
 
     /// Returns the hash to store, a PHC string with a random salt.
-    pub async fn hash(&self, password: String) -> Result<Box<str>, PasswordRefused> {
+    pub(crate) async fn hash(&self, password: String) -> Result<Box<str>, PasswordRefused> {
         self.work(move || hash(normalised(&password).as_bytes())).await
     }
 
     /// Compares a password with a stored hash. Without a hash it takes as long and returns `Wrong`.
-    pub async fn verify(
+    pub(crate) async fn verify(
         &self,
         stored: Option<Box<str>>,
         password: String,

@@ -37,7 +37,7 @@ const WAITING_MAX: usize = 64;
 const DESCRIPTION_MAX: usize = 400;
 
 /// Beginning of a flow.
-pub struct Authorization {
+pub(crate) struct Authorization {
     /// Address of the provider's login page, with all parameters.
     pub url: String,
     /// Random value that the provider's answer must repeat.
@@ -47,7 +47,7 @@ pub struct Authorization {
 }
 
 /// Answer of the provider, with the values from the beginning of its flow.
-pub struct AuthorizationCode {
+pub(crate) struct AuthorizationCode {
     /// Code from the provider.
     pub code: String,
     /// Secret of the [`Authorization`].
@@ -58,7 +58,7 @@ pub struct AuthorizationCode {
 
 /// Reason why a single sign-on has failed. The texts in the variants are for the operator's log.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum SignOnRefused {
+pub(crate) enum SignOnRefused {
     /// The configuration has no client id.
     #[error("single sign-on is disabled on this cluster (`auth.issuer.client_id`)")]
     Disabled,

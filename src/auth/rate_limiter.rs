@@ -19,7 +19,7 @@ const CELLS: usize = 1 << 16;
 
 /// Rate limiter for any number of keys.
 #[derive(Debug)]
-pub struct RateLimiter {
+pub(crate) struct RateLimiter {
     /// For each cell, the time at which its full burst is available again, in microseconds since
     /// the Unix epoch.
     cells: Mutex<Box<[u64]>>,
@@ -31,7 +31,7 @@ pub struct RateLimiter {
 impl RateLimiter {
     /// Allows `burst` attempts at once, and one more after each `interval`.
     #[must_use]
-    pub fn new(interval: Duration, burst: u32) -> Self {
+    pub(crate) fn new(interval: Duration, burst: u32) -> Self {
         let interval = interval.max(Duration::from_micros(1));
         Self {
             cells: Mutex::new(vec![0; CELLS].into_boxed_slice()),
@@ -42,7 +42,7 @@ impl RateLimiter {
     }
 
     /// Takes one attempt. If none is left, returns the time until the next one.
-    pub fn take<K: Hash>(&self, key: &K, now: Timestamp) -> Result<(), Duration> {
+    pub(crate) fn take<K: Hash>(&self, key: &K, now: Timestamp) -> Result<(), Duration> {
         self.take_many(key, 1, now)
     }
 
@@ -68,7 +68,7 @@ impl RateLimiter {
     }
 
     /// Returns an attempt that should not count.
-    pub fn give_back<K: Hash>(&self, key: &K) {
+    pub(crate) fn give_back<K: Hash>(&self, key: &K) {
         self.with_cell(key, |cell| *cell = cell.saturating_sub(micros(self.interval)));
     }
 

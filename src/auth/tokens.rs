@@ -161,7 +161,7 @@ impl Tokens {
 
     /// Uses this clock instead of the one of the machine.
     #[must_use]
-    pub fn with_clock(self, clock: impl Fn() -> Timestamp + Send + Sync + 'static) -> Self {
+    pub(crate) fn with_clock(self, clock: impl Fn() -> Timestamp + Send + Sync + 'static) -> Self {
         Self { clock: Arc::new(clock), ..self }
     }
 
@@ -248,7 +248,7 @@ impl Tokens {
     }
 
     /// Renews a token at the time `now`.
-    pub fn renew_at(
+    pub(crate) fn renew_at(
         &self,
         verified: &VerifiedToken,
         lifetime: Duration,
@@ -264,7 +264,7 @@ impl Tokens {
     }
 
     /// Issues the first token of a single sign-on, with the limits of a renewal.
-    pub fn first_token(
+    pub(crate) fn first_token(
         &self,
         ticket: &VerifiedToken,
         lifetime: Duration,
@@ -310,7 +310,7 @@ impl Tokens {
 
     /// Returns whether the user of a token can set a new password without the old one.
     #[must_use]
-    pub fn may_reset(&self, verified: &VerifiedToken) -> bool {
+    pub(crate) fn may_reset(&self, verified: &VerifiedToken) -> bool {
         verified.by == TokenSource::Operator && (self.clock)() < verified.grant.since.after(RESET)
     }
 
@@ -333,7 +333,7 @@ impl Tokens {
 
     /// Verifies a token of the cluster, and logs no refusal.
     #[must_use]
-    pub fn verify_quietly(&self, token: &str) -> Option<VerifiedToken> {
+    pub(crate) fn verify_quietly(&self, token: &str) -> Option<VerifiedToken> {
         let (verified, identity) = self.examine(token, (self.clock)()).ok()?;
         identity.is_none().then_some(verified)
     }
@@ -368,7 +368,7 @@ impl Tokens {
 
     /// Returns whether only a user of the issuer may get this name. Nobody may take it before.
     #[must_use]
-    pub fn reserves(&self, name: &UserId) -> bool {
+    pub(crate) fn reserves(&self, name: &UserId) -> bool {
         self.issuer.is_some() && issuer_names::is_derived(name)
     }
 
@@ -400,7 +400,7 @@ impl Tokens {
     }
 
     /// Logs that a valid token is refused because of its user: revoked, or the account is locked.
-    pub fn log_refusal(&self, refusal: Refusal) {
+    pub(crate) fn log_refusal(&self, refusal: Refusal) {
         self.refusals.add(&Cause::NotAllowed(refusal), (self.clock)());
     }
 

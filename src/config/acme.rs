@@ -18,11 +18,11 @@ pub struct Acme {
 
 impl Acme {
     /// Default of `directory`.
-    pub const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
+    pub(crate) const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 
     /// Returns `contact` as a `mailto:` URL.
     #[must_use]
-    pub fn contact_url(&self) -> Option<String> {
+    pub(crate) fn contact_url(&self) -> Option<String> {
         let address = self.contact.as_deref()?.trim().trim_start_matches("mailto:");
         Some(format!("mailto:{address}"))
     }

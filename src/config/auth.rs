@@ -64,7 +64,7 @@ pub enum Inviters {
 impl Auth {
     /// Returns whether single sign-on gives accounts to all, although nothing says that this is meant.
     #[must_use]
-    pub fn lacks_admission(&self) -> bool {
+    pub(crate) fn lacks_admission(&self) -> bool {
         let admits_all = |issuer: &Issuer| issuer.client_id.is_some() && issuer.admit.is_none();
         !self.open_registration && self.issuer.as_ref().is_some_and(admits_all)
     }
@@ -146,13 +146,13 @@ pub struct Admission {
 impl Issuer {
     /// Returns the time between two reads of the keys. A file is read more often than an address.
     #[must_use]
-    pub fn reload_every(&self) -> Duration {
+    pub(crate) fn reload_every(&self) -> Duration {
         let is_file = self.jwks.is_some() || self.public_key.is_some();
         self.reload.unwrap_or(Duration::from_secs(if is_file { 30 } else { 600 }))
     }
 
     /// Returns the names of the claims in `admit.claims`.
-    pub fn admission_claims(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn admission_claims(&self) -> impl Iterator<Item = &str> {
         self.admit.iter().flat_map(|admit| admit.claims.keys()).map(String::as_str)
     }
 
@@ -166,7 +166,7 @@ impl Issuer {
     /// Returns the claims for the user name of a new account. Without single sign-on there are none
     /// by default, because applications address their users by `user_claim`.
     #[must_use]
-    pub fn user_name_claims(&self) -> Vec<&str> {
+    pub(crate) fn user_name_claims(&self) -> Vec<&str> {
         match &self.user_name_claims {
             Some(claims) => claims.iter().map(String::as_str).collect(),
             None if self.client_id.is_some() => vec!["preferred_username", "email", "name"],

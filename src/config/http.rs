@@ -70,7 +70,7 @@ impl Http {
     /// Returns the origins whose web pages may call the HTTP API. The chat of one node may call the
     /// others.
     #[must_use]
-    pub fn origins(&self, nodes: &[Node]) -> Vec<String> {
+    pub(crate) fn origins(&self, nodes: &[Node]) -> Vec<String> {
         let urls = nodes.iter().map(|node| &node.url).chain(&self.former_urls);
         let chats = urls.filter(|_| self.chat).map(|url| origin_of(url));
         self.cors_origins.iter().cloned().chain(chats).collect()
@@ -78,7 +78,7 @@ impl Http {
 
     /// Returns the networks of `trusted_proxies`.
     #[must_use]
-    pub fn proxy_networks(&self) -> Vec<IpNet> {
+    pub(crate) fn proxy_networks(&self) -> Vec<IpNet> {
         self.trusted_proxies.iter().filter_map(|text| network(text)).collect()
     }
 }

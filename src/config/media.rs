@@ -75,7 +75,7 @@ pub struct Bucket {
 impl Media {
     /// Returns the limit for all files of a user, on a node with a disk of this size. In bytes.
     #[must_use]
-    pub fn user_total_on(&self, disk: Option<u64>) -> u64 {
+    pub(crate) fn user_total_on(&self, disk: Option<u64>) -> u64 {
         if self.user_stored_max > 0 {
             return self.user_stored_max;
         }

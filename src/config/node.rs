@@ -175,13 +175,13 @@ impl Node {
 
     /// Returns `url` with another label before its host.
     #[must_use]
-    pub fn url_of_subdomain(&self, label: &str) -> String {
+    pub(crate) fn url_of_subdomain(&self, label: &str) -> String {
         self.url.replacen("://", &format!("://{label}."), 1)
     }
 
     /// Returns the host at which clients reach the relay. IPv6 addresses have brackets.
     #[must_use]
-    pub fn turn_host(&self) -> String {
+    pub(crate) fn turn_host(&self) -> String {
         match self.turn_address {
             Some(IpAddr::V4(ip)) => ip.to_string(),
             Some(IpAddr::V6(ip)) => format!("[{ip}]"),
@@ -219,7 +219,7 @@ impl Node {
 
     /// Returns the hosts of `url` and `media_url` at which clients expect a certificate.
     #[must_use]
-    pub fn https_hosts(&self) -> Vec<String> {
+    pub(crate) fn https_hosts(&self) -> Vec<String> {
         https_hosts(std::iter::once(&self.url).chain(self.media.as_ref().map(|media| &media.url)))
     }
 

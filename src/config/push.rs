@@ -65,7 +65,7 @@ impl Push {
 impl Config {
     /// Returns whether the nodes notify browsers (Web Push).
     #[must_use]
-    pub fn notifies_browsers(&self) -> bool {
+    pub(crate) fn notifies_browsers(&self) -> bool {
         self.push.web.unwrap_or(self.http.chat)
     }
 
@@ -78,7 +78,7 @@ impl Config {
     /// Returns the address of the operator for the push services of browsers. Default: the first
     /// node that has an `https` address.
     #[must_use]
-    pub fn push_contact(&self) -> Option<String> {
+    pub(crate) fn push_contact(&self) -> Option<String> {
         let urls = self.nodes.iter().map(|node| &node.url);
         let given = self.push.web_contact.as_ref();
         given.or_else(|| urls.into_iter().find(|url| url.starts_with("https://"))).cloned()

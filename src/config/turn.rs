@@ -47,7 +47,7 @@ impl Default for Turn {
 impl Turn {
     /// Returns the networks of `allowed_peers`.
     #[must_use]
-    pub fn allowed_networks(&self) -> Vec<IpNet> {
+    pub(crate) fn allowed_networks(&self) -> Vec<IpNet> {
         self.allowed_peers.iter().filter_map(|network| network.parse().ok()).collect()
     }
 }
@@ -55,7 +55,7 @@ impl Turn {
 impl Config {
     /// Returns the secret of the relay's credentials.
     #[must_use]
-    pub fn turn_secret(&self) -> Secret {
+    pub(crate) fn turn_secret(&self) -> Secret {
         let given = self.turn.as_ref().and_then(|turn| turn.secret.clone());
         given.unwrap_or_else(|| self.auth.token_secret.derive("turn.secret"))
     }

@@ -34,7 +34,7 @@ impl ractor::Message for Msg {}
 
 /// Actor that triggers timeouts. All state is in `ConnectionRegistry`, so a restart loses nothing.
 #[derive(Debug)]
-pub struct Sessions;
+pub(crate) struct Sessions;
 
 impl Actor for Sessions {
     type Msg = Msg;
@@ -172,7 +172,7 @@ impl Drop for UnauthenticatedSocket {
 
 /// Reason why the node accepts no further connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum ConnectionRefused {
+pub(crate) enum ConnectionRefused {
     /// The node has the maximum number of connections, or shuts down. Try another node.
     #[error("this node accepts no more connections; try another node")]
     Full,
@@ -266,7 +266,7 @@ impl ConnectionRegistry {
     }
 
     /// Sets the client addresses of the nodes that are up, this one first.
-    pub fn set_nodes(&self, urls: Vec<Arc<str>>) {
+    pub(crate) fn set_nodes(&self, urls: Vec<Arc<str>>) {
         let mut nodes = lock(&self.nodes);
         if **nodes != *urls {
             *nodes = urls.into();
@@ -303,17 +303,17 @@ impl ConnectionRegistry {
 
     /// Returns the number of connections that are still being upgraded to a WebSocket.
     #[must_use]
-    pub fn upgrading(&self) -> usize {
+    pub(crate) fn upgrading(&self) -> usize {
         self.slots.load(Ordering::Relaxed).saturating_sub(self.sockets())
     }
 
     /// Sets whether all new connections are refused.
-    pub fn set_draining(&self, is_draining: bool) {
+    pub(crate) fn set_draining(&self, is_draining: bool) {
         self.draining.store(is_draining, Ordering::Relaxed);
     }
 
     /// Reserves a connection for a client at this address.
-    pub fn take_slot(
+    pub(crate) fn take_slot(
         self: &Arc<Self>,
         limits: &Limits,
         from: Option<IpAddr>,

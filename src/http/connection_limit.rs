@@ -30,7 +30,7 @@ pub struct ConnectionLimit {
 /// Request extension: the connection's slot among `connections_max`. A WebSocket keeps the slot
 /// until it closes.
 #[derive(Debug, Clone)]
-pub struct ConnectionPermit(
+pub(crate) struct ConnectionPermit(
     #[expect(dead_code, reason = "held, not read")] Arc<OwnedSemaphorePermit>,
 );
 

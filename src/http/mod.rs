@@ -18,14 +18,12 @@ mod proxy_protocol;
 mod server;
 pub mod tls;
 
-pub use connection_limit::{ConnectionLimit, ConnectionPermit};
+pub use connection_limit::ConnectionLimit;
 pub use file_threads::{FileService, FileServiceSlot};
 pub(crate) use handshake::server_config;
 pub use handshake::{CertificateSource, Hello};
 pub(crate) use http2::CONNECTION_DOWNLOADS_MAX;
 pub use proxies::TrustedProxies;
 pub(crate) use proxies::{is_exempt, limited_address, remote_address};
-pub use server::{
-    ListenerStage, Peer, RelayInbox, ServerSettings, Stream, bind, bind_for_clients,
-    bind_for_files, serve,
-};
+pub use server::{ListenerStage, RelayInbox, ServerSettings, Stream, bind, serve};
+pub(crate) use server::{Peer, bind_for_clients, bind_for_files};

@@ -82,7 +82,7 @@ const UNENCRYPTED: &[u8] = b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\
 
 /// Request extension: address of the client. Its port is 0 if a proxy has named only the address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Peer(pub SocketAddr);
+pub(crate) struct Peer(pub SocketAddr);
 
 /// Settings of a listener.
 #[derive(Debug, Clone)]
@@ -118,7 +118,7 @@ pub type RelayInbox = mpsc::Sender<(Box<dyn Stream>, SocketAddr)>;
 
 impl ServerSettings {
     /// Buffer size for small requests and answers.
-    pub const SMALL: usize = HEAD_BYTES_MAX + 4_096;
+    pub(crate) const SMALL: usize = HEAD_BYTES_MAX + 4_096;
 }
 
 /// Stage of a listener.
@@ -144,7 +144,7 @@ pub fn bind(address: SocketAddr) -> io::Result<std::net::TcpListener> {
 
 /// Opens a listener for WebSockets and files. The system chooses the size of a send buffer until
 /// its connection becomes a WebSocket.
-pub fn bind_for_clients(address: SocketAddr) -> io::Result<std::net::TcpListener> {
+pub(crate) fn bind_for_clients(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     open(address, |socket| {
         // Without this option, connections only use more memory of the kernel.
         #[cfg(target_os = "linux")]
@@ -154,7 +154,7 @@ pub fn bind_for_clients(address: SocketAddr) -> io::Result<std::net::TcpListener
 }
 
 /// Opens a listener for large files. The system chooses the buffer sizes of its connections.
-pub fn bind_for_files(address: SocketAddr) -> io::Result<std::net::TcpListener> {
+pub(crate) fn bind_for_files(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     open(address, |_| Ok(()))
 }
 

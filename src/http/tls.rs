@@ -85,7 +85,7 @@ pub enum BadCertificate {
 
 /// Certificate of a node. Clones share it.
 #[derive(Clone)]
-pub struct Tls {
+pub(crate) struct Tls {
     files: config::Tls,
     /// Hosts at which clients reach the node.
     hosts: Vec<String>,
@@ -122,7 +122,7 @@ impl Tls {
     ///
     /// # Errors
     /// The files cannot be read, or do not belong together.
-    pub fn open(files: &config::Tls) -> Result<Self, BadCertificate> {
+    pub(crate) fn open(files: &config::Tls) -> Result<Self, BadCertificate> {
         let provider = aws_lc_rs::default_provider();
         let unusable = |why| unusable(files, why);
         let current = Arc::new(CurrentCertificate(RwLock::new(read(files, &provider)?)));
@@ -133,7 +133,7 @@ impl Tls {
 
     /// Sets the hosts for which the certificate must be valid.
     #[must_use]
-    pub fn for_hosts(self, hosts: Vec<String>) -> Self {
+    pub(crate) fn for_hosts(self, hosts: Vec<String>) -> Self {
         Self { hosts, ..self }
     }
 
@@ -142,7 +142,7 @@ impl Tls {
     /// # Errors
     /// The files are not usable, or the certificate lacks a name of the node. Such a certificate is
     /// used only if no client then loses its access.
-    pub fn reload(&self) -> Result<bool, BadCertificate> {
+    pub(crate) fn reload(&self) -> Result<bool, BadCertificate> {
         let (last, next) = (self.current.get(), read(&self.files, &aws_lc_rs::default_provider())?);
         let (lacked, lacks) = (lacking(&last, &self.hosts), lacking(&next, &self.hosts));
         metrics::gauge!("rookery_certificate_wrong_names").set(lacks.len() as f64);

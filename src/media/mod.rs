@@ -107,7 +107,8 @@ use replication::peers::Peers;
 use replication::upload::RecentUploads;
 use verification::Verifier;
 
-pub use api::discovery::{Information, routes as information_routes};
+pub use api::discovery::Information;
+pub(crate) use api::discovery::routes as information_routes;
 pub use api::export::Listing;
 pub use api::losses::{LostFile, LostFiles};
 pub(crate) use api::openapi::{client_calls, complete_calls, operator_calls};
@@ -118,7 +119,8 @@ pub use replication::census::{CensusResult, Roster};
 pub use replication::peer_client::{Condition, Conditions};
 pub use replication::peers::Nodes;
 pub use replication::repair::RemoteNodes;
-pub use server::{Listener, Server, unavailable_routes};
+pub(crate) use server::unavailable_routes;
+pub use server::{Listener, Server};
 pub use verification::{NodeVerification, VerificationState};
 
 /// Time between two updates of the metrics.
@@ -199,7 +201,7 @@ pub struct TestFaults {
 }
 
 /// Returns the calls of operators. They check no token, and record nothing: the caller adds both.
-pub fn operator_routes(media: Arc<Media>) -> Router {
+pub(crate) fn operator_routes(media: Arc<Media>) -> Router {
     takedown::routes(Arc::clone(&media))
         .merge(export::routes(Arc::clone(&media)))
         .merge(api::audit_logs::routes(Arc::clone(&media)))
@@ -210,7 +212,7 @@ pub fn operator_routes(media: Arc<Media>) -> Router {
 
 /// Returns the time for which a file is kept after its upload.
 #[must_use]
-pub fn retention(config: &Config) -> Duration {
+pub(crate) fn retention(config: &Config) -> Duration {
     config.mailbox.expiry + config.mailbox.history + RESERVE
 }
 
@@ -321,14 +323,14 @@ impl Media {
 
     /// Sets the time that decides about deletions. Messages follow the same clock, so no file is
     /// deleted before the messages that refer to it.
-    pub fn set_expiry_clock(&self, now: Timestamp) {
+    pub(crate) fn set_expiry_clock(&self, now: Timestamp) {
         let now = if self.faults.expires_by_clock { (self.clock)() } else { now };
         self.expiry_clock.store(now.0, Ordering::Relaxed);
     }
 
     /// Returns whether uploads or downloads of clients are in progress.
     #[must_use]
-    pub fn has_transfers(&self) -> bool {
+    pub(crate) fn has_transfers(&self) -> bool {
         self.limits.has_transfers()
     }
 

@@ -37,7 +37,7 @@ pub struct Server {
 
 /// Returns the answers of the client port to requests for files while the service does not run.
 /// With 404, a client would take its file for deleted.
-pub fn unavailable_routes() -> Router {
+pub(crate) fn unavailable_routes() -> Router {
     let refuse = any(async || {
         let detail = "the media service of this node is not running; ask another node";
         Problem::new(Code::Unavailable, detail)
@@ -113,7 +113,7 @@ impl Server {
     }
 
     /// Checks and keeps the files in the backups of users.
-    pub fn keep_backups(
+    pub(crate) fn keep_backups(
         &self,
         media: &Arc<Media>,
         router: actors::router::Router,

@@ -111,7 +111,7 @@ fn chat_router(pages: Pages) -> Router {
 
 /// Routes of the operator's page (`/`, `/operator/`), for the admin listener. `files` replaces the
 /// files in the program, if the directory has this page.
-pub fn operator_router(files: Option<PathBuf>) -> Router {
+pub(crate) fn operator_router(files: Option<PathBuf>) -> Router {
     let files = files.filter(|files| files.join("operator").is_dir());
     let files = Files::new(Source::new(files), String::new());
     let pages = Pages { files, nodes: None, demo: Vec::new() };

@@ -88,7 +88,7 @@ impl Code {
 
     /// Meaning of the code and the remedy, for the API documents.
     #[must_use]
-    pub const fn meaning(self) -> &'static str {
+    pub(crate) const fn meaning(self) -> &'static str {
         match self {
             Self::BadRequest => "the request is malformed; correct the field that the error names",
             Self::UnknownOp => "the server does not know this WebSocket operation",

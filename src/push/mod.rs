@@ -69,7 +69,7 @@ pub fn start(settings: &Settings) -> Result<Notifier, BadAddress> {
 /// Starts a task on the current runtime that sends notices to browsers, until the returned function
 /// is dropped.
 #[must_use]
-pub fn start_web(service: Arc<WebPush>) -> Notifier {
+pub(crate) fn start_web(service: Arc<WebPush>) -> Notifier {
     let send = dispatcher::start(Target::Browsers(service));
     Arc::new(move |notice| {
         if WebPush::takes(&notice, clock::wall()) {

@@ -62,11 +62,12 @@ pub use crate::admin::groups::{GroupDetails, GroupMember, GroupOverview};
 pub use crate::admin::users::{
     Account, AccountBot, AccountDevice, AccountList, AccountState, LoginBy,
 };
-pub use crate::api::health::{Ready, while_starting};
-pub use crate::api::{Code, ListPage, NodeUrls, Problem, peer_of};
+pub use crate::api::health::Ready;
+pub(crate) use crate::api::health::while_starting;
+pub use crate::api::{Code, ListPage};
+pub(crate) use crate::api::{NodeUrls, peer_of};
 pub use crate::http::{
-    ConnectionLimit, ConnectionPermit, ListenerStage as Listening, Peer, ServerSettings,
-    TrustedProxies, bind, bind_for_files, serve,
+    ConnectionLimit, ListenerStage as Listening, ServerSettings, TrustedProxies, bind, serve,
 };
 pub use invitations::{InvitationList, InvitationState, InvitationSummary, InvitedGroup};
 pub use links::NewLink;
@@ -150,7 +151,7 @@ impl Rest {
 
     /// Lets the chat pages of these nodes call this one.
     #[must_use]
-    pub fn with_nodes(mut self, nodes: Option<NodeUrls>) -> Self {
+    pub(crate) fn with_nodes(mut self, nodes: Option<NodeUrls>) -> Self {
         self.api.nodes = nodes;
         self
     }

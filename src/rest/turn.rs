@@ -45,7 +45,7 @@ pub(super) struct TurnResponse {
 impl Rest {
     /// Sends clients to the relay of this node, if it has one.
     #[must_use]
-    pub fn with_relay(self, config: &Config, own: &config::Node) -> Self {
+    pub(crate) fn with_relay(self, config: &Config, own: &config::Node) -> Self {
         Self { turn: Turn::new(config, Some(own)), ..self }
     }
 }

@@ -15,11 +15,11 @@ use crate::ids::millis;
 use queue_meter::QueueMeter;
 
 /// Lowest limit for unconfirmed bytes of normal traffic.
-pub const CREDIT_BYTES_MIN: u64 = 64 * 1024;
+pub(crate) const CREDIT_BYTES_MIN: u64 = 64 * 1024;
 /// Highest limit for unconfirmed bytes of normal traffic. A single call can exceed it.
-pub const CREDIT_BYTES_MAX: u64 = 8 * 1024 * 1024;
+pub(crate) const CREDIT_BYTES_MAX: u64 = 8 * 1024 * 1024;
 /// Limit for unconfirmed bytes of a new link to a near peer. Other links begin with the minimum.
-pub const CREDIT_BYTES_NEAR: u64 = 1024 * 1024;
+pub(crate) const CREDIT_BYTES_NEAR: u64 = 1024 * 1024;
 /// Round trip below which a peer is near. A thin line needs longer for a heartbeat alone.
 const NEAR: Duration = Duration::from_millis(2);
 /// Least time beyond the distance for which a link gets credit.
@@ -32,7 +32,7 @@ const DOUBTED_AFTER: Duration = Duration::from_secs(1);
 /// Shortest time between two such measurements.
 const MEASURED_EVERY: Duration = Duration::from_secs(30);
 /// Limit for unconfirmed bytes of control traffic. Protects the memory from a bug.
-pub const CONTROL_BYTES_MAX: u64 = 1024 * 1024;
+pub(crate) const CONTROL_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Flow control towards one peer: limits the bytes that are queued or sent, but not confirmed.
 ///
@@ -40,7 +40,7 @@ pub const CONTROL_BYTES_MAX: u64 = 1024 * 1024;
 /// round trip of the empty link and `HORIZON_MAX`. So a heartbeat waits about 0.6 s behind it.
 /// Bulk traffic gets a quarter of the limit.
 #[derive(Debug, Clone)]
-pub struct Credit {
+pub(crate) struct Credit {
     sent: [u64; 3],
     taken: [u64; 3],
     limit: u64,
@@ -112,7 +112,7 @@ impl Default for Credit {
 
 impl Credit {
     /// Returns whether more packets of this class can be queued.
-    pub fn admits(&mut self, class: Class) -> bool {
+    pub(crate) fn admits(&mut self, class: Class) -> bool {
         let admitted = self.room(class) > 0;
         if !admitted && class != Class::Control {
             self.refused();
@@ -122,7 +122,7 @@ impl Credit {
 
     /// Returns the bytes of a class that can be sent before further confirmations.
     #[must_use]
-    pub fn room(&self, class: Class) -> u64 {
+    pub(crate) fn room(&self, class: Class) -> u64 {
         let limit = match class {
             Class::Control => CONTROL_BYTES_MAX,
             _ if self.is_doubted() => 0,
@@ -134,23 +134,23 @@ impl Credit {
 
     /// Returns the bytes of normal packets that may wait for credit.
     #[must_use]
-    pub fn queue_room(&self) -> u64 {
+    pub(crate) fn queue_room(&self) -> u64 {
         (4 * self.limit).min(CREDIT_BYTES_MAX)
     }
 
     /// Records that a packet had no credit.
-    pub const fn refused(&mut self) {
+    pub(crate) const fn refused(&mut self) {
         self.starved |= !self.is_doubted();
     }
 
     /// Records queued bytes of a class.
-    pub fn sent(&mut self, class: Class, bytes: u64) {
+    pub(crate) fn sent(&mut self, class: Class, bytes: u64) {
         self.sent[class.index()] += bytes;
     }
 
     /// Applies the peer's confirmations: total received bytes by class. Impossible values are
     /// corrected.
-    pub fn taken(&mut self, totals: [u64; 3]) {
+    pub(crate) fn taken(&mut self, totals: [u64; 3]) {
         self.note_fullness();
         for ((taken, sent), total) in self.taken.iter_mut().zip(self.sent).zip(totals) {
             *taken = (*taken).max(total.min(sent));
@@ -185,7 +185,7 @@ impl Credit {
     /// Returns the time for which a packet and its confirmation wait behind others. Distance does
     /// not count.
     #[must_use]
-    pub fn queue_delay(&self) -> Duration {
+    pub(crate) fn queue_delay(&self) -> Duration {
         if self.is_full() || self.is_doubted() { self.queues() } else { Duration::ZERO }
     }
 
@@ -214,7 +214,7 @@ impl Credit {
     /// An idle link does not show how fast it could be, so it can only raise the limit. If packets
     /// were refused or wait in a queue, the measured speed is the real one, and the limit can also
     /// decrease.
-    pub fn sample(&mut self, now: Duration) {
+    pub(crate) fn sample(&mut self, now: Duration) {
         let total: u64 = self.taken.iter().sum();
         let (then, before) = *self.sampled.get_or_insert((now, total));
         let span = millis(now.saturating_sub(then));
@@ -241,18 +241,18 @@ impl Credit {
 
     /// Returns the unconfirmed bytes of one class.
     #[must_use]
-    pub fn under_way(&self, class: Class) -> u64 {
+    pub(crate) fn under_way(&self, class: Class) -> u64 {
         self.sent[class.index()] - self.taken[class.index()]
     }
 
     /// Returns the unconfirmed bytes of all classes.
     #[must_use]
-    pub fn under_way_in_all(&self) -> u64 {
+    pub(crate) fn under_way_in_all(&self) -> u64 {
         Class::ALL.iter().map(|class| self.under_way(*class)).sum()
     }
 
     /// Checks the invariants.
-    pub fn check(&self) {
+    pub(crate) fn check(&self) {
         // Invariant: the peer cannot confirm more than was sent.
         debug_assert!(self.taken.iter().zip(self.sent).all(|(t, s)| *t <= s));
         debug_assert!((CREDIT_BYTES_MIN..=CREDIT_BYTES_MAX).contains(&self.limit));
@@ -261,28 +261,28 @@ impl Credit {
 
 /// Received bytes by class, and how many of them are confirmed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Confirmations {
+pub(crate) struct Confirmations {
     taken: [u64; 3],
     told: u64,
 }
 
 impl Confirmations {
     /// Number of unconfirmed bytes after which a confirmation is sent in a frame of its own.
-    pub const DUE: u64 = 16 * 1024;
+    pub(crate) const DUE: u64 = 16 * 1024;
 
     /// Records received bytes of a class.
-    pub fn took(&mut self, class: Class, bytes: u64) {
+    pub(crate) fn took(&mut self, class: Class, bytes: u64) {
         self.taken[class.index()] += bytes;
     }
 
     /// Returns whether a confirmation is due.
     #[must_use]
-    pub fn is_due(&self) -> bool {
+    pub(crate) fn is_due(&self) -> bool {
         self.taken.iter().sum::<u64>() - self.told >= Self::DUE
     }
 
     /// Returns the totals for a confirmation, and records them as confirmed.
-    pub fn take_totals(&mut self) -> [u64; 3] {
+    pub(crate) fn take_totals(&mut self) -> [u64; 3] {
         self.told = self.taken.iter().sum();
         self.taken
     }

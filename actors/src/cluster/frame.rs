@@ -30,9 +30,9 @@ use crate::ids::{BootId, NodeId};
 use crate::packet::Packet;
 
 /// Maximum length of a frame in bytes, including the header.
-pub const FRAME_BYTES_MAX: usize = 256 * 1024;
+pub(crate) const FRAME_BYTES_MAX: usize = 256 * 1024;
 /// Maximum length of an encoded packet in bytes.
-pub const PACKET_BYTES_MAX: usize = DECODED_BYTES_MAX - 1024;
+pub(crate) const PACKET_BYTES_MAX: usize = DECODED_BYTES_MAX - 1024;
 /// Length of the header in bytes.
 pub const HEAD_BYTES: usize = 60;
 
@@ -119,7 +119,7 @@ pub struct TooLong(pub usize);
 
 /// Writes the header into the reserved first bytes of a frame. Keeps a `More` flag that is already
 /// set.
-pub fn stamp(frame: &mut [u8], head: &Head) {
+pub(crate) fn stamp(frame: &mut [u8], head: &Head) {
     let kind = match head.kind {
         Kind::Hello => 0,
         Kind::Credit => 1,
@@ -223,7 +223,7 @@ pub fn unpack(mut body: &[u8]) -> (Vec<Packet>, u64) {
 
 /// Decodes the body of a hello frame.
 #[must_use]
-pub fn unpack_hello(body: &[u8]) -> Option<Hello> {
+pub(crate) fn unpack_hello(body: &[u8]) -> Option<Hello> {
     codec::decode(body).ok()
 }
 
@@ -316,14 +316,19 @@ impl Packer {
 
 /// Reassembles packets that were split over several frames.
 #[derive(Debug, Default)]
-pub struct Joiner([Vec<u8>; 3]);
+pub(crate) struct Joiner([Vec<u8>; 3]);
 
 impl Joiner {
     /// Adds the body of a frame. Returns the complete packets and the number of undecodable ones,
     /// or `None` while the last packet is incomplete.
     ///
     /// A packet that exceeds the maximum length is dropped and counts as undecodable.
-    pub fn join(&mut self, class: Class, rest: Rest, body: &[u8]) -> Option<(Vec<Packet>, u64)> {
+    pub(crate) fn join(
+        &mut self,
+        class: Class,
+        rest: Rest,
+        body: &[u8],
+    ) -> Option<(Vec<Packet>, u64)> {
         let parts = &mut self.0[class.index()];
         if parts.is_empty() && rest == Rest::Whole {
             return Some(unpack(body));

@@ -7,10 +7,6 @@
 
 use std::time::Duration;
 
-pub use super::flow_control::{
-    CONTROL_BYTES_MAX, CREDIT_BYTES_MAX, CREDIT_BYTES_MIN, CREDIT_BYTES_NEAR as CREDIT_BYTES_FIRST,
-    Confirmations, Credit,
-};
 use crate::ids::BootId;
 
 /// Intervals and timeouts of the links.
@@ -70,7 +66,7 @@ pub enum Health {
 
 /// Failure detector for one peer, based on the time since its last byte.
 #[derive(Debug, Clone)]
-pub struct Detector {
+pub(crate) struct Detector {
     probe: Duration,
     suspect: Duration,
     heard: Option<Duration>,
@@ -81,7 +77,7 @@ pub struct Detector {
 impl Detector {
     /// Creates a detector without a session.
     #[must_use]
-    pub fn new(timing: &Timing) -> Self {
+    pub(crate) fn new(timing: &Timing) -> Self {
         Self {
             probe: timing.probe,
             suspect: timing.suspect,
@@ -92,25 +88,25 @@ impl Detector {
     }
 
     /// Starts the measurement for a new session.
-    pub fn opened(&mut self, now: Duration) {
+    pub(crate) fn opened(&mut self, now: Duration) {
         self.heard = Some(now);
         self.looked = now;
         self.forgiven = false;
     }
 
     /// Stops the measurement, because the session has ended.
-    pub fn closed(&mut self) {
+    pub(crate) fn closed(&mut self) {
         self.heard = None;
     }
 
     /// Handles a frame from the peer.
-    pub fn heard(&mut self, now: Duration) {
+    pub(crate) fn heard(&mut self, now: Duration) {
         self.heard = self.heard.map(|heard| heard.max(now));
         self.forgiven = false;
     }
 
     /// Handles the time of the peer's last bytes. A long frame on a thin link takes seconds.
-    pub fn received(&mut self, at: Duration) {
+    pub(crate) fn received(&mut self, at: Duration) {
         if self.heard.is_some_and(|heard| heard < at) {
             self.heard(at);
         }
@@ -118,19 +114,19 @@ impl Detector {
 
     /// Returns whether the peer has sent a frame within the time of two heartbeats.
     #[must_use]
-    pub fn is_lively(&self, now: Duration) -> bool {
+    pub(crate) fn is_lively(&self, now: Duration) -> bool {
         self.heard.is_some_and(|heard| now.saturating_sub(heard) < self.probe * 2)
     }
 
     /// Returns the time between two checks. It is shorter for a silent peer, so that the timeout is
     /// noticed soon.
     #[must_use]
-    pub fn interval(&self, now: Duration) -> Duration {
+    pub(crate) fn interval(&self, now: Duration) -> Duration {
         if self.heard.is_none() || self.is_lively(now) { self.probe } else { self.probe / 2 }
     }
 
     /// Checks the peer. Must be called every `interval`.
-    pub fn look(&mut self, now: Duration) -> Health {
+    pub(crate) fn look(&mut self, now: Duration) -> Health {
         let late = now.saturating_sub(self.looked) > self.probe * 2;
         self.looked = now;
         let Some(last_frame) = self.heard else {
@@ -221,7 +217,7 @@ impl Redial {
 /// crashes at that moment looks the same, so one such connection proves nothing. Neither do several
 /// at once: a node that starts slowly accepts connections that the peer has already given up.
 #[derive(Debug, Clone, Default)]
-pub struct CookieCheck {
+pub(crate) struct CookieCheck {
     /// Number of successive failures, and the time of the last one that was counted.
     failed: u32,
     counted: Option<Duration>,
@@ -237,7 +233,7 @@ impl CookieCheck {
     const LOG_AGAIN_AFTER: Duration = Duration::from_secs(3_600);
 
     /// Handles a connection that ended after the exchange of names. Returns whether to log it.
-    pub fn failed(&mut self, now: Duration) -> bool {
+    pub(crate) fn failed(&mut self, now: Duration) -> bool {
         if self.counted.is_none_or(|at| now.saturating_sub(at) >= Self::APART) {
             self.failed = self.failed.saturating_add(1);
             self.counted = Some(now);
@@ -252,7 +248,7 @@ impl CookieCheck {
 
     /// Returns whether the peer has another cookie.
     #[must_use]
-    pub const fn differs(&self) -> bool {
+    pub(crate) const fn differs(&self) -> bool {
         self.failed >= Self::PROOF
     }
 }
@@ -328,7 +324,7 @@ impl Handshake {
 
     /// Returns whether a frame belongs to the peer's present generation.
     #[must_use]
-    pub fn belongs(&self, boot: BootId, generation: u32) -> bool {
+    pub(crate) fn belongs(&self, boot: BootId, generation: u32) -> bool {
         self.theirs == Some((boot, generation))
     }
 

@@ -31,25 +31,25 @@ pub use log_positions::{Record, Records};
 /// Number of shards.
 pub const SHARDS: Field<u64> = Field::new(1);
 /// Number of nodes that keep each shard.
-pub const REPLICAS: Field<u64> = Field::new(2);
+pub(crate) const REPLICAS: Field<u64> = Field::new(2);
 /// Names of the nodes that have created the cluster, in the order of their ids.
 pub const NODES: Field<Vec<String>> = Field::new(3);
 /// Oldest level that the program serves.
-pub const OLDEST_LEVEL: Field<u8> = Field::new(4);
+pub(crate) const OLDEST_LEVEL: Field<u8> = Field::new(4);
 /// Newest level that the program knows.
-pub const NEWEST_LEVEL: Field<u8> = Field::new(5);
+pub(crate) const NEWEST_LEVEL: Field<u8> = Field::new(5);
 /// Time after which undelivered messages expire, in milliseconds.
-pub const EXPIRY: Field<u64> = Field::new(6);
+pub(crate) const EXPIRY: Field<u64> = Field::new(6);
 /// Time for which delivered messages stay readable, in milliseconds.
-pub const HISTORY: Field<u64> = Field::new(7);
+pub(crate) const HISTORY: Field<u64> = Field::new(7);
 /// Id of the data directory. Missing if the node does not flush its writes.
-pub const DIRECTORY: Field<u128> = Field::new(8);
+pub(crate) const DIRECTORY: Field<u128> = Field::new(8);
 /// Sum of the last log positions that the data directory holds. Includes unconfirmed entries.
 pub const HELD: Field<u64> = Field::new(9);
 /// Sum of the confirmed log positions that the data directory holds.
 pub const CONFIRMED: Field<u64> = Field::new(10);
 /// Highest values of `CONFIRMED` that the sender knows of the other nodes.
-pub const RECORDS: Field<Records> = Field::new(11);
+pub(crate) const RECORDS: Field<Records> = Field::new(11);
 /// Storage on which a message must be before it is confirmed: `disk` or `memory`.
 pub const DURABILITY: Field<String> = Field::new(12);
 /// Maximum number of undelivered entries in a mailbox.
@@ -80,23 +80,23 @@ pub const PUSH_SECRET: Field<Hash> = Field::new(22);
 /// the cluster.
 pub const FIRST_REPLICAS: Field<u16> = Field::new(23);
 /// Selected metrics of the node, sent every second.
-pub const METRICS: Field<Metrics> = Field::new(24);
+pub(crate) const METRICS: Field<Metrics> = Field::new(24);
 /// Cluster map. Missing while it follows the configuration.
 pub const MAP: Field<ClusterMap> = Field::new(25);
 /// Progress of the node in a change of the map.
-pub const MOVES: Field<Moves> = Field::new(26);
+pub(crate) const MOVES: Field<Moves> = Field::new(26);
 /// Name and addresses of the node, from its own configuration.
-pub const CONTACT: Field<Contact> = Field::new(27);
+pub(crate) const CONTACT: Field<Contact> = Field::new(27);
 /// Time of the last complete backup, if there is one. Missing if the program knows no backups.
-pub const LAST_BACKUP: Field<Option<Timestamp>> = Field::new(28);
+pub(crate) const LAST_BACKUP: Field<Option<Timestamp>> = Field::new(28);
 /// Zone in the node's own configuration. Missing if it has none.
 pub const ZONE: Field<String> = Field::new(29);
 /// Free space of the disk. Missing until it was short for the first time.
-pub const DISK_SPACE: Field<DiskSpace> = Field::new(30);
+pub(crate) const DISK_SPACE: Field<DiskSpace> = Field::new(30);
 /// Fitness report of the node, and those of nodes that the receiver cannot reach.
 pub const FITNESS: Field<Reports> = Field::new(33);
 /// URL that leads clients to this node only. Missing until the node has confirmed it.
-pub const NODE_URL: Field<Option<String>> = Field::new(34);
+pub(crate) const NODE_URL: Field<Option<String>> = Field::new(34);
 /// Keyed hash of each further setting that must be equal on all nodes, by its key.
 pub const SHARED_SETTINGS: Field<BTreeMap<String, Hash>> = Field::new(35);
 /// Present public address of the machine, and an outdated one in its configuration.
@@ -106,16 +106,16 @@ pub const DAMAGE: Field<damage::Report> = Field::new(37);
 /// Paths of the damaged data that the node has set aside, and its size in bytes.
 pub const SET_ASIDE: Field<(Vec<String>, u64)> = Field::new(50);
 /// Requests that an operator has made at this node since its start.
-pub const SCRUB_REQUESTS: Field<damage::Requests> = Field::new(38);
+pub(crate) const SCRUB_REQUESTS: Field<damage::Requests> = Field::new(38);
 /// Replicas that write to the reserve of a nearly full disk. Missing if the program never pauses a
 /// replica, so that all of them do.
-pub const ON_RESERVE: Field<BTreeSet<ShardId>> = Field::new(39);
+pub(crate) const ON_RESERVE: Field<BTreeSet<ShardId>> = Field::new(39);
 /// Replicas that lack the disk space for a checkpoint, with its expected size in bytes.
-pub const AWAITED_ROOM: Field<BTreeMap<ShardId, u64>> = Field::new(40);
+pub(crate) const AWAITED_ROOM: Field<BTreeMap<ShardId, u64>> = Field::new(40);
 /// Approximate size of all checkpoints on disk, in bytes.
-pub const CHECKPOINT_BYTES: Field<u64> = Field::new(41);
+pub(crate) const CHECKPOINT_BYTES: Field<u64> = Field::new(41);
 /// Damaged replicas that have found no good copy for some time.
-pub const UNREPAIRED: Field<BTreeSet<ShardId>> = Field::new(42);
+pub(crate) const UNREPAIRED: Field<BTreeSet<ShardId>> = Field::new(42);
 
 /// Metrics by name and labels, with the time at which they were read.
 pub type Metrics = (Timestamp, Vec<(String, f64)>);

@@ -232,7 +232,7 @@ impl Change {
     /// Returns whether the user's clients cause this change by receiving or reading messages, or
     /// the cluster by the passing of time. Nobody waits for its outcome.
     #[must_use]
-    pub const fn is_progress(&self) -> bool {
+    pub(crate) const fn is_progress(&self) -> bool {
         matches!(
             self,
             Self::Acknowledge { .. }

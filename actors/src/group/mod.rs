@@ -15,9 +15,7 @@ use ractor::{Actor, ActorProcessingErr, ActorRef};
 pub(crate) use queue::turn;
 pub use queue::{GroupQueue, HeldMessage, Input, Output};
 
-pub use crate::features::groups::{
-    AccessRules, Blocks, FormerMembers, Group, Removals, Roster, SenderLookup, Watermarks,
-};
+pub use crate::features::groups::{AccessRules, Blocks, FormerMembers, Group, Roster};
 use crate::ids::UserId;
 use crate::mailbox;
 use crate::supervision::ActorKind;
@@ -47,7 +45,7 @@ pub trait Port: Send + Sync {
 
 /// Group actor: holds the send queue and the waiting messages of one group. The stored members and
 /// roles are in [`Group`].
-pub struct GroupActor;
+pub(crate) struct GroupActor;
 
 /// Start arguments of the actor.
 pub struct Arguments {

@@ -75,7 +75,7 @@ impl Mailbox {
 
     /// Returns the time from which a node must renew a backup. 0 if it must erase the account.
     #[must_use]
-    pub fn node_work_due(&self) -> Option<Timestamp> {
+    pub(crate) fn node_work_due(&self) -> Option<Timestamp> {
         let closure = self.features.standing.closure.filter(|closure| closure.is_final);
         let renewal = || self.keys().heads_to_renew().map(|head| head.renew_at).min();
         closure.map(|_| Timestamp(0)).or_else(renewal)
@@ -89,7 +89,7 @@ impl Mailbox {
 
     /// Returns the part of the account that the directory copies.
     #[must_use]
-    pub fn account_summary(&self) -> AccountSummary {
+    pub(crate) fn account_summary(&self) -> AccountSummary {
         self.features.account_summary(self.erased)
     }
 
@@ -100,7 +100,7 @@ impl Mailbox {
     }
 
     /// Returns whether the owner's devices may receive a signal.
-    pub fn admit_signal(&self, signal: &Signal) -> Result<(), Refusal> {
+    pub(crate) fn admit_signal(&self, signal: &Signal) -> Result<(), Refusal> {
         if self.erased {
             return Err(Refusal::Gone);
         }

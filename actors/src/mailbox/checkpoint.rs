@@ -39,7 +39,8 @@ use head_chunks::HeadChunks;
 pub(super) use list_reader::ListReader;
 pub(super) use list_writer::ListWriter;
 pub use list_writer::set_run_rows;
-pub use loader::{Loader, account_summary, profile};
+pub(crate) use loader::account_summary;
+pub use loader::{Loader, profile};
 pub(crate) use mailbox_copy::{MailboxCopy, key_prefix};
 pub use paged_lists::RowRun;
 pub(super) use rows::List;
@@ -207,7 +208,7 @@ fn run_key(user: &UserId, list: List, first: u64) -> Vec<u8> {
 
 /// Returns the key of a run of log entries.
 #[must_use]
-pub fn log_key(user: &UserId, run: SealedRun) -> Vec<u8> {
+pub(crate) fn log_key(user: &UserId, run: SealedRun) -> Vec<u8> {
     run_key(user, List::Log, run.first.0)
 }
 
@@ -386,13 +387,13 @@ fn digest_with(mailbox: &Mailbox, paged_rows: impl FnOnce(&mut Vec<u8>)) -> u64 
 
 /// Removes log entries from memory that are also on disk. The checkpoint that contains them must be
 /// durable.
-pub fn evict(mailbox: &mut Mailbox, sealed_to: Number) {
+pub(crate) fn evict(mailbox: &mut Mailbox, sealed_to: Number) {
     mailbox.log.evict(sealed_to);
 }
 
 /// Returns the newest log entry in a sealed run, or 0.
 #[must_use]
-pub fn sealed_to(mailbox: &Mailbox) -> Number {
+pub(crate) fn sealed_to(mailbox: &Mailbox) -> Number {
     mailbox.log.sealed.back().map_or(Number(0), |run| run.last)
 }
 

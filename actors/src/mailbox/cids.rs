@@ -72,7 +72,7 @@ impl Cids {
 
     /// Returns whether the `cid` already belongs to a different message.
     #[must_use]
-    pub fn clash(&self, cid: CidUse, now: Now) -> bool {
+    pub(crate) fn clash(&self, cid: CidUse, now: Now) -> bool {
         self.unexpired(cid, now).is_some_and(|row| row.cid.clashes(cid))
     }
 
@@ -100,7 +100,7 @@ impl Cids {
 
     /// Returns the arrival time of the oldest row.
     #[must_use]
-    pub fn oldest_at(&self) -> Option<Timestamp> {
+    pub(crate) fn oldest_at(&self) -> Option<Timestamp> {
         self.rows.oldest_at()
     }
 

@@ -39,7 +39,7 @@ pub enum Part {
 
 /// Conversation of each log entry.
 #[derive(Debug, Clone, Default)]
-pub struct ConversationIndex {
+pub(crate) struct ConversationIndex {
     head: Head,
     ids: BTreeMap<Conversation, u32>,
     /// Conversation id and role of each entry, beginning with entry `first()`. See `read` for the
@@ -61,7 +61,7 @@ pub(super) struct Head {
 
 /// A conversation in the chat list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ChatListRow<'a> {
+pub(crate) struct ChatListRow<'a> {
     /// The conversation.
     pub conv: &'a Conversation,
     /// Newest entry, except for silent messages. The list is sorted by it.
@@ -237,7 +237,7 @@ impl ConversationIndex {
 
     /// Returns the entries of one conversation, or of all, newest first. Both limits, `after` and
     /// `before`, are exclusive. `mirror` is the owner's conversation with themselves.
-    pub fn back(
+    pub(crate) fn back(
         &self,
         conv: Option<&Conversation>,
         after: Number,
@@ -274,7 +274,7 @@ impl ConversationIndex {
     /// Returns at most `most` conversations whose newest entry is before `before`, newest first.
     /// Ignores silent messages.
     #[must_use]
-    pub fn list(
+    pub(crate) fn list(
         &self,
         before: Number,
         most: usize,
@@ -316,7 +316,7 @@ impl ConversationIndex {
     /// including `last`. Each has the numbers of the first and the newest such message. Ignores
     /// silent messages.
     #[must_use]
-    pub fn theirs(
+    pub(crate) fn theirs(
         &self,
         after: Number,
         last: Number,
@@ -340,7 +340,7 @@ impl ConversationIndex {
     /// Each conversation comes with a limit. In a group, only that many of its newest entries are
     /// examined. In a conversation of two users, only that many messages of the other user.
     #[must_use]
-    pub fn theirs_among(&self, convs: &[(&Conversation, u64)]) -> Vec<u64> {
+    pub(crate) fn theirs_among(&self, convs: &[(&Conversation, u64)]) -> Vec<u64> {
         // Remaining limit of each conversation, and the index of its result.
         let mut left: Vec<(u64, usize)> = vec![(0, 0); self.head.names.len()];
         let mut open = 0;
@@ -373,7 +373,7 @@ impl ConversationIndex {
     /// Returns an entry that arrived before `moment`, as did all entries before it. Returns 0 if
     /// none is known.
     #[must_use]
-    pub fn before(&self, moment: Timestamp) -> Number {
+    pub(crate) fn before(&self, moment: Timestamp) -> Number {
         let earlier = self.head.times.iter().take_while(|(at, _)| *at < moment);
         earlier.last().map_or(Number(0), |(_, n)| *n)
     }
@@ -381,7 +381,7 @@ impl ConversationIndex {
     /// Returns an entry that arrived after `moment`, as did all entries after it. Returns the
     /// largest number if none is known.
     #[must_use]
-    pub fn after(&self, moment: Timestamp) -> Number {
+    pub(crate) fn after(&self, moment: Timestamp) -> Number {
         let later = self.head.times.iter().rev().take_while(|(at, _)| *at > moment);
         later.last().map_or(Number(u64::MAX), |(_, n)| *n)
     }
@@ -396,7 +396,7 @@ impl ConversationIndex {
 
     /// Returns the approximate memory size in bytes.
     #[must_use]
-    pub fn weight(&self) -> usize {
+    pub(crate) fn weight(&self) -> usize {
         const NAME: usize = 144;
         const TIME: usize = size_of::<(Timestamp, Number)>();
         let head = self.head.names.len() * NAME + self.head.times.len() * TIME;

@@ -138,7 +138,7 @@ impl Ledger {
 
     /// Returns the time at which the oldest recorded message was accepted.
     #[must_use]
-    pub fn oldest_at(&self) -> Option<Timestamp> {
+    pub(crate) fn oldest_at(&self) -> Option<Timestamp> {
         self.rows.oldest_at()
     }
 

@@ -195,7 +195,7 @@ impl Mailbox {
     }
 
     /// Applies a user's command to the group.
-    pub fn apply_group_call(
+    pub(crate) fn apply_group_call(
         &mut self,
         by: &UserId,
         call: &Call,

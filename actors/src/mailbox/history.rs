@@ -64,7 +64,7 @@ impl Mailbox {
 
     /// Returns how many candidates to fetch at once if the answer still lacks `lacking` messages.
     #[must_use]
-    pub const fn worth(wanted: &HistoryFilter, lacking: usize) -> usize {
+    pub(crate) const fn worth(wanted: &HistoryFilter, lacking: usize) -> usize {
         const SEARCH: usize = 256;
         if wanted.looks_into() && lacking < SEARCH { SEARCH } else { lacking }
     }
@@ -123,7 +123,7 @@ impl Mailbox {
 
     /// Returns an entry that arrived before `moment`, as did all entries before it.
     #[must_use]
-    pub fn came_before(&self, moment: Timestamp) -> Number {
+    pub(crate) fn came_before(&self, moment: Timestamp) -> Number {
         self.conversations.before(moment)
     }
 

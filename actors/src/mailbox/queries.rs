@@ -12,7 +12,7 @@ impl Mailbox {
     /// Returns whether an acknowledgement up to `n` causes a delivery receipt. Assumes that it does
     /// if the rows are on disk: the answer only decides how soon the acknowledgement is proposed.
     #[must_use]
-    pub fn delivers(&self, n: Number) -> bool {
+    pub(crate) fn delivers(&self, n: Number) -> bool {
         self.delivers_direct(n) || n > self.delivered && self.memberships.has_undelivered_to(n)
     }
 
@@ -25,7 +25,7 @@ impl Mailbox {
 
     /// Returns whether a message with this sender and `cid` was stored before.
     #[must_use]
-    pub fn remembers(&self, send: &Send) -> bool {
+    pub(crate) fn remembers(&self, send: &Send) -> bool {
         self.ledger.find(&send.from, &send.cid).is_some()
     }
 
@@ -41,7 +41,7 @@ impl Mailbox {
 
     /// Returns whether the ledger knows a message.
     #[must_use]
-    pub fn has_accepted(&self, mid: MessageId) -> bool {
+    pub(crate) fn has_accepted(&self, mid: MessageId) -> bool {
         self.ledger.of(mid).is_some()
     }
 
@@ -67,13 +67,13 @@ impl Mailbox {
 
     /// Returns whether a message was erased.
     #[must_use]
-    pub fn has_erased(&self, mid: MessageId) -> bool {
+    pub(crate) fn has_erased(&self, mid: MessageId) -> bool {
         self.erasures.contains(mid)
     }
 
     /// Returns the recent `cid`s of the owner's own messages.
     #[must_use]
-    pub const fn cids(&self) -> &Cids {
+    pub(crate) const fn cids(&self) -> &Cids {
         &self.cids
     }
 
@@ -98,7 +98,7 @@ impl Mailbox {
 
     /// Returns the approximate memory size in bytes, without the log and the fixed part.
     #[must_use]
-    pub fn weight_of_memory(&self) -> usize {
+    pub(crate) fn weight_of_memory(&self) -> usize {
         self.ledger.weight()
             + self.cids.weight()
             + self.conversations.weight()

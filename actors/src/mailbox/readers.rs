@@ -71,7 +71,7 @@ impl Mailbox {
     }
 
     /// Removes a device and revokes its tokens. `by` is the login of the request.
-    pub fn log_out_device(
+    pub(crate) fn log_out_device(
         &mut self,
         device: DeviceId,
         by: Option<LoginId>,
@@ -142,7 +142,7 @@ impl Mailbox {
 
     /// Returns whether a device may lack a message that causes a push notification.
     #[must_use]
-    pub fn may_be_unacknowledged(&self) -> bool {
+    pub(crate) fn may_be_unacknowledged(&self) -> bool {
         /// Maximum number of entries examined.
         const EXAMINED_MAX: u64 = 64;
         let head = self.log.head();
@@ -153,7 +153,7 @@ impl Mailbox {
 
     /// Returns all devices as clients see them, but without their connections.
     #[must_use]
-    pub fn devices_seen(&self, terms: &Terms) -> Vec<DeviceInfo> {
+    pub(crate) fn devices_seen(&self, terms: &Terms) -> Vec<DeviceInfo> {
         let devices = self.devices().into_iter().zip(self.features.devices.iter());
         devices.map(|(info, device)| DeviceInfo { last_seen: terms.seen(device), ..info }).collect()
     }

@@ -44,7 +44,7 @@ impl Mailbox {
     }
 
     /// Records that the user has read a conversation on a device. The other devices get an event.
-    pub fn read_on(
+    pub(crate) fn read_on(
         &mut self,
         device: DeviceId,
         conv: Conversation,

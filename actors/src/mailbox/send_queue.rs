@@ -33,11 +33,11 @@ pub const IN_FLIGHT_MAX: usize = 4096;
 /// When it is reached, they are proposed at once.
 pub const PENDING_MAX: usize = 128;
 /// Merge window of reads, and of acknowledgements that cause a receipt to a sender.
-pub const MERGE: Duration = Duration::from_millis(50);
+pub(crate) const MERGE: Duration = Duration::from_millis(50);
 /// Merge window of all other acknowledgements. Longer, because no sender waits for them.
-pub const MERGE_QUIET: Duration = Duration::from_millis(500);
+pub(crate) const MERGE_QUIET: Duration = Duration::from_millis(500);
 /// Ticket of proposals whose outcome is not needed. Tickets of other proposals start at 1.
-pub const NO_TICKET: u64 = 0;
+pub(crate) const NO_TICKET: u64 = 0;
 
 /// Value of `next` in a broken stream: all further messages of its generation are refused.
 const BROKEN: u32 = 0;

@@ -141,7 +141,7 @@ impl Member {
 
     /// Returns the address to dial first: the configured one, or else that of the map.
     #[must_use]
-    pub fn first_address<'a>(&'a self, configured: &'a [Contact]) -> &'a str {
+    pub(crate) fn first_address<'a>(&'a self, configured: &'a [Contact]) -> &'a str {
         &configured.iter().find(|other| self.is_called(&other.name)).unwrap_or(&self.contact).dial
     }
 }

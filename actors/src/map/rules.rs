@@ -218,7 +218,7 @@ pub fn settled(map: &ClusterMap, moves: &BTreeMap<NodeId, Moves>) -> usize {
 
 /// Returns the map with the addresses that the nodes have reported. Keeps the version.
 #[must_use]
-pub fn with_contacts(map: &ClusterMap, reported: &BTreeMap<NodeId, Contact>) -> ClusterMap {
+pub(crate) fn with_contacts(map: &ClusterMap, reported: &BTreeMap<NodeId, Contact>) -> ClusterMap {
     let mut next = map.clone();
     for (node, member) in &mut next.nodes {
         if let Some(contact) = reported.get(node) {

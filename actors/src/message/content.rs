@@ -107,7 +107,7 @@ impl Content {
     /// Returns a hash of the parts that a retry must repeat: recipient, kind and body (XXH3, 128
     /// bit).
     #[must_use]
-    pub fn fingerprint(&self, to: &Conversation) -> u128 {
+    pub(crate) fn fingerprint(&self, to: &Conversation) -> u128 {
         let (prefix, name) = to.parts();
         codec::hash(|bytes| {
             for parts in [[prefix, name], ["", self.kind.as_str()], ["", &self.body]] {
@@ -132,14 +132,14 @@ impl Content {
 
     /// Returns whether the message is urgent.
     #[must_use]
-    pub const fn is_urgent(&self) -> bool {
+    pub(crate) const fn is_urgent(&self) -> bool {
         matches!(self.extra, Extra::Urgent { .. })
     }
 
     /// Returns whether the message is an invitation to an MLS group, which nodes keep for longer.
     /// Its body is a Welcome and an encrypted message, with a space between both.
     #[must_use]
-    pub fn is_invitation(&self) -> bool {
+    pub(crate) fn is_invitation(&self) -> bool {
         self.kind.as_str() == ".mls" && self.extra.ttl_s().is_none() && self.body.contains(' ')
     }
 

@@ -12,7 +12,7 @@ use crate::ids::{
 
 /// Maximum number of group messages to which one entry or envelope may refer. More messages never
 /// wait for one shard, and this many still fit into memory.
-pub const REFERENCES_MAX: u32 = 1 << 20;
+pub(crate) const REFERENCES_MAX: u32 = 1 << 20;
 
 /// Numbered entry of a user's log. Clients receive it as a durable event of the protocol.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -274,7 +274,7 @@ impl EntryKind {
 
     /// Returns whether both share one group message or group change in memory.
     #[must_use]
-    pub fn is_shared_with(&self, other: &Self) -> bool {
+    pub(crate) fn is_shared_with(&self, other: &Self) -> bool {
         match (self, other) {
             (
                 Self::GroupMessage { content: ours, .. },
@@ -305,7 +305,7 @@ impl EntryKind {
 
     /// Returns whether this is an urgent message. A reference does not tell it.
     #[must_use]
-    pub fn is_urgent(&self) -> bool {
+    pub(crate) fn is_urgent(&self) -> bool {
         match self {
             Self::Message { content, .. } | Self::GroupMessage { content, .. } => {
                 content.is_urgent()
@@ -316,7 +316,7 @@ impl EntryKind {
 
     /// Returns whether this is an invitation to an MLS group.
     #[must_use]
-    pub fn is_invitation(&self) -> bool {
+    pub(crate) fn is_invitation(&self) -> bool {
         self.content().is_some_and(|content| content.is_invitation())
     }
 

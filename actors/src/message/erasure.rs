@@ -71,7 +71,7 @@ impl Entry {
     }
 
     /// Removes the content of a message whose time is over.
-    pub fn end_by(&mut self, now: Timestamp) {
+    pub(crate) fn end_by(&mut self, now: Timestamp) {
         if self.ends().is_some_and(|end| end <= now) {
             self.what.erase();
         }

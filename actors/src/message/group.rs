@@ -165,7 +165,7 @@ impl Call {
     /// Returns whether the command names many users. Its effects can then be large, because every
     /// shard with members gets the whole list.
     #[must_use]
-    pub const fn names_users(&self) -> bool {
+    pub(crate) const fn names_users(&self) -> bool {
         matches!(self, Self::Create { .. } | Self::Add(_) | Self::Remove(_) | Self::Close)
     }
 }

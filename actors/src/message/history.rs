@@ -99,7 +99,7 @@ impl HistoryFilter {
     /// Limits the filter to entries up to `head`. An answer names the head of the log at the start
     /// of the search, so it must not contain newer entries.
     #[must_use]
-    pub fn up_to(mut self, head: Number) -> Self {
+    pub(crate) fn up_to(mut self, head: Number) -> Self {
         let end = head.next();
         self.before = Some(self.before.map_or(end, |before| before.min(end)));
         self
@@ -108,7 +108,7 @@ impl HistoryFilter {
     /// Returns whether the filter needs the content of each message, and not only the conversation
     /// index.
     #[must_use]
-    pub const fn looks_into(&self) -> bool {
+    pub(crate) const fn looks_into(&self) -> bool {
         self.from.is_some() || self.mid.is_some() || self.since.is_some()
     }
 

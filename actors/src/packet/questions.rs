@@ -323,7 +323,7 @@ impl Answer {
 
     /// Returns the answer to `Question::Reserve`.
     #[must_use]
-    pub fn into_reserved(self) -> Option<Reserved> {
+    pub(crate) fn into_reserved(self) -> Option<Reserved> {
         Reply::decode(self).ok()
     }
 }

@@ -15,7 +15,7 @@ use crate::migration;
 /// Bytes charged for each copy beside its content: header, index rows, receipts and erasure.
 const COPY_BYTES: u64 = 256;
 /// Duration of a session's lease on the `cid`s of its user.
-pub const CID_LEASE: Duration = Duration::from_secs(600);
+pub(crate) const CID_LEASE: Duration = Duration::from_secs(600);
 /// Assumed number of shards to which a group sends an entry.
 const GROUP_SHARDS: u64 = 8;
 
@@ -41,7 +41,7 @@ impl Cost {
     /// Returns the bytes that are charged for a message in one mailbox. An invitation has a second
     /// copy.
     #[must_use]
-    pub fn of_content(content: &Content, level: u8) -> u64 {
+    pub(crate) fn of_content(content: &Content, level: u8) -> u64 {
         let copies =
             if migration::keeps_invitations(level) && content.is_invitation() { 2 } else { 1 };
         copies * Self::of_copy(content.weight())

@@ -25,7 +25,12 @@ struct Balancer<'a> {
 
 /// Returns the placement on `nodes` that follows the present one.
 #[must_use]
-pub fn balance(present: &Placement, nodes: &[NodeId], zones: &Zones, replicas: u16) -> Placement {
+pub(crate) fn balance(
+    present: &Placement,
+    nodes: &[NodeId],
+    zones: &Zones,
+    replicas: u16,
+) -> Placement {
     let mut balancer = Balancer::new(nodes, zones, replicas);
     let mut placement = present.clone();
     for holders in placement.values_mut() {

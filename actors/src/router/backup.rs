@@ -46,7 +46,7 @@ impl Router {
     }
 
     /// Sets the restore from which this node's data comes. Must precede the links.
-    pub fn set_origin(&self, origin: Origin) {
+    pub(crate) fn set_origin(&self, origin: Origin) {
         let _set_once = self.0.origin.set(origin);
     }
 

@@ -41,7 +41,7 @@ impl ClusterClock {
     /// Returns the correction in milliseconds to add to this node's wall clock. `own` and `running`
     /// are this node's present wall clock and monotonic clock.
     #[must_use]
-    pub fn correction(&self, own: Timestamp, running: Duration) -> i64 {
+    pub(crate) fn correction(&self, own: Timestamp, running: Duration) -> i64 {
         let own = distance(own, running);
         let is_near = |other: &i64| u128::from(other.abs_diff(own)) <= TOLERANCE.as_millis();
         // Each request reads the clock, so the usual case needs no allocation.

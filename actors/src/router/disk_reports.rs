@@ -38,7 +38,7 @@ impl Router {
 
     /// Returns whether a node has at least its reserve of disk space, as far as it has reported.
     #[must_use]
-    pub fn has_disk_space(&self, node: NodeId) -> bool {
+    pub(crate) fn has_disk_space(&self, node: NodeId) -> bool {
         !read(&self.0.short_disks).contains_key(&node)
     }
 

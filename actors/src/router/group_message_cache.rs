@@ -23,7 +23,7 @@ const BYTES_MAX: usize = 16 * 1024 * 1024;
 type CacheGeneration = BTreeMap<GroupId, BTreeMap<Seq, EntryKind>>;
 
 /// A range of consecutive group messages to fetch: group, first, last.
-pub type MessageRange = (GroupId, Seq, Seq);
+pub(crate) type MessageRange = (GroupId, Seq, Seq);
 
 /// The cache handle. Clones share one cache.
 #[derive(Debug, Clone, Default)]
@@ -90,7 +90,7 @@ impl GroupMessageCache {
     /// Converts new log entries into inputs for the `User` actor of a connected user. The entries
     /// end before the first reference that is not cached. If any are left out, a `Grown` input
     /// tells the actor that the log continues.
-    pub fn user_inputs(&self, entries: Vec<Entry>) -> impl Iterator<Item = Input> + use<> {
+    pub(crate) fn user_inputs(&self, entries: Vec<Entry>) -> impl Iterator<Item = Input> + use<> {
         let head = entries.last().map(Entry::last);
         let (entries, more) = self.complete_prefix(entries);
         let grown = head.filter(|_| more).map(|head| Input::Grown { head });
@@ -113,14 +113,14 @@ impl GroupMessageCache {
 
 /// Whether an entry holds only a reference to a group message.
 #[must_use]
-pub const fn is_reference(entry: &Entry) -> bool {
+pub(crate) const fn is_reference(entry: &Entry) -> bool {
     entry.what.reference().is_some()
 }
 
 /// Returns the ranges of messages to fetch for these references. Short gaps between two references
 /// are included: they are mostly the reader's own messages.
 #[must_use]
-pub fn missing_ranges(entries: &[Entry]) -> Vec<MessageRange> {
+pub(crate) fn missing_ranges(entries: &[Entry]) -> Vec<MessageRange> {
     const BETWEEN: u64 = 8;
     let mut ranges: Vec<MessageRange> = Vec::new();
     let mut newest: BTreeMap<&GroupId, usize> = BTreeMap::new();

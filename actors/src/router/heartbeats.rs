@@ -77,7 +77,7 @@ impl Router {
 
     /// Returns whether this node has links to a majority of the nodes, including itself.
     #[must_use]
-    pub fn reaches_majority(&self) -> bool {
+    pub(crate) fn reaches_majority(&self) -> bool {
         map::is_majority(&self.map().quorums(), |node| self.is_up(node))
     }
 

@@ -63,7 +63,7 @@ impl Router {
     }
 
     /// Sends a question about a whole shard to its leader, like `ask`.
-    pub async fn ask_shard(
+    pub(crate) async fn ask_shard(
         &self,
         shard: ShardId,
         question: Question,

@@ -119,7 +119,7 @@ impl Router {
     }
 
     /// Sets the name of the cluster and the addresses of this node. Must precede the links.
-    pub fn set_contact(&self, cluster: String, contact: Contact) {
+    pub(crate) fn set_contact(&self, cluster: String, contact: Contact) {
         let mut state = self.membership();
         state.cluster = cluster;
         state.contacts.insert(self.me(), contact);
@@ -159,7 +159,7 @@ impl Router {
     }
 
     /// Waits until a newer map is known, and returns it.
-    pub async fn next_map(&self) -> Arc<ClusterMap> {
+    pub(crate) async fn next_map(&self) -> Arc<ClusterMap> {
         loop {
             if let Some(map) = self.newer_map() {
                 return map;
@@ -260,14 +260,14 @@ impl Router {
     /// Returns the Raft id of a node's replicas, if the node is ready for the shards of this
     /// version. With an older map, a node would discard the shards that it receives.
     #[must_use]
-    pub fn replica_for(&self, node: NodeId, version: u64) -> Option<ReplicaId> {
+    pub(crate) fn replica_for(&self, node: NodeId, version: u64) -> Option<ReplicaId> {
         let known = self.membership().maps.get(&node).map_or(0, |map| map.version);
         self.replica(node).filter(|_| node == self.me() || known >= version)
     }
 
     /// Sets the version of the map whose replicas a shard has. `None` if this node does not lead
     /// the shard, or if replicas must still move.
-    pub fn set_settled(&self, shard: ShardId, version: Option<u64>) {
+    pub(crate) fn set_settled(&self, shard: ShardId, version: Option<u64>) {
         let settled = &mut self.membership().settled;
         match version {
             Some(version) => drop(settled.insert(shard, version)),
@@ -287,7 +287,7 @@ impl Router {
     }
 
     /// Sets the nodes that have lost their data, and wait for their next incarnation.
-    pub fn set_emptied(&self, nodes: BTreeSet<NodeId>) {
+    pub(crate) fn set_emptied(&self, nodes: BTreeSet<NodeId>) {
         self.membership().emptied = nodes;
     }
 
@@ -310,7 +310,7 @@ impl Router {
     /// Returns whether a cluster that has grown from this node's name is looking for the node. This
     /// node has then lost its data, and has created a second cluster alone.
     #[must_use]
-    pub fn is_duplicate(&self) -> bool {
+    pub(crate) fn is_duplicate(&self) -> bool {
         self.membership().is_duplicate
     }
 
@@ -326,7 +326,7 @@ impl Router {
 
     /// Returns the next version that needs no operator: the end of a change, or new addresses.
     #[must_use]
-    pub fn due_map(&self) -> Option<ClusterMap> {
+    pub(crate) fn due_map(&self) -> Option<ClusterMap> {
         let (map, nodes) = (self.map(), self.nodes());
         if map.is_changing {
             // Only a removal waits for files: if the disks are full, a node can be added meanwhile.

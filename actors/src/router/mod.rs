@@ -210,7 +210,7 @@ impl Router {
     }
 
     /// Connects the incarnation service. Events before this call are lost.
-    pub fn set_incarnations(&self, incarnations: ActorRef<incarnation::Msg>) {
+    pub(crate) fn set_incarnations(&self, incarnations: ActorRef<incarnation::Msg>) {
         let _set_once = self.0.incarnations.set(incarnations);
     }
 
@@ -246,7 +246,7 @@ impl Router {
 
     /// Returns the cache of recent messages in large groups.
     #[must_use]
-    pub fn group_messages(&self) -> &GroupMessageCache {
+    pub(crate) fn group_messages(&self) -> &GroupMessageCache {
         &self.0.group_messages
     }
 

@@ -357,7 +357,7 @@ impl Router {
     }
 
     /// Sets the index up to which this node has confirmed entries of a shard on its disk.
-    pub fn set_confirmed(&self, shard: ShardId, index: u64) {
+    pub(crate) fn set_confirmed(&self, shard: ShardId, index: u64) {
         if let Some(confirmed) = self.0.confirmed.get(usize::from(shard.0)) {
             confirmed.fetch_max(index, Ordering::Relaxed);
         }
@@ -410,7 +410,7 @@ impl Router {
     /// Returns the retention times (expiry and history) in the configuration of each other node.
     /// `None` if the node is unreachable.
     #[must_use]
-    pub fn retention_times(&self) -> Vec<Option<(Duration, Duration)>> {
+    pub(crate) fn retention_times(&self) -> Vec<Option<(Duration, Duration)>> {
         let peers: Vec<NodeId> = read(&self.0.peers).keys().copied().collect();
         let admission = self.admission();
         let times = |node: &NodeId| {

@@ -277,7 +277,7 @@ impl Router {
     }
 
     /// Removes a summary from the cache, because its user has blocked or unblocked the reader.
-    pub fn profile_changed(&self, changed: &ProfileChange) {
+    pub(crate) fn profile_changed(&self, changed: &ProfileChange) {
         self.0.profile_cache.forget(changed, clock::monotonic());
     }
 

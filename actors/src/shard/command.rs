@@ -141,7 +141,7 @@ impl Command {
     /// Whether clients wait for the effects, although no caller waits for the outcome. This holds
     /// for group messages on their way to members. Such a command may wait, but only briefly.
     #[must_use]
-    pub fn is_urgent(&self) -> bool {
+    pub(crate) fn is_urgent(&self) -> bool {
         matches!(self, Self::Receive { envelopes, .. } if envelopes.iter().any(Envelope::is_urgent))
     }
 

@@ -23,11 +23,11 @@ const STEP_MAX: Duration = Duration::from_secs(3600);
 
 /// Maximum step back of the wall clock that is ignored. The clocks of two leaders may differ by
 /// this much, and clients sort the messages of a conversation by time.
-pub const STEP_BACK_IGNORED: Duration = Duration::from_secs(30);
+pub(crate) const STEP_BACK_IGNORED: Duration = Duration::from_secs(30);
 
 /// Clocks of a shard.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ExpiryClock {
+pub(crate) struct ExpiryClock {
     /// Wall clock of the leaders. Accepted data gets this time.
     pub wall: Timestamp,
     /// Time that has passed, as a time on the wall clock. Never decreases.
@@ -47,7 +47,7 @@ impl ExpiryClock {
 
     /// Returns the time that decides about deletions. Never later than `wall`.
     #[must_use]
-    pub const fn cautious(&self) -> Timestamp {
+    pub(crate) const fn cautious(&self) -> Timestamp {
         let [now, before] = self.behind;
         let behind = if now > before { now } else { before };
         Timestamp(self.age.0.saturating_sub(behind))
@@ -68,7 +68,7 @@ impl ExpiryClock {
 
     /// Advances the clocks. `elapsed` is the leader's monotonic time since the previous batch.
     /// `longest` is the longest retention time.
-    pub fn advance(&mut self, wall: Timestamp, elapsed: Duration, longest: Duration) {
+    pub(crate) fn advance(&mut self, wall: Timestamp, elapsed: Duration, longest: Duration) {
         let step_back = self.wall.since(wall);
         self.wall = if step_back > STEP_BACK_IGNORED { wall } else { self.wall.max(wall) };
         let elapsed = millis(elapsed);

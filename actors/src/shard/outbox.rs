@@ -176,14 +176,14 @@ impl Outbox {
 
 /// Per sending shard: the number of the last envelope applied here.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AppliedEnvelopes {
+pub(crate) struct AppliedEnvelopes {
     applied: BTreeMap<ShardId, u64>,
 }
 
 impl AppliedEnvelopes {
     /// Returns the number of the last envelope applied from a shard.
     #[must_use]
-    pub fn applied(&self, from: ShardId) -> u64 {
+    pub(crate) fn applied(&self, from: ShardId) -> u64 {
         self.applied.get(&from).copied().unwrap_or(0)
     }
 

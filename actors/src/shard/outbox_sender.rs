@@ -49,7 +49,7 @@ struct SendWindow {
 
 /// Progress of sending to other shards and of receiving from them.
 #[derive(Debug, Default)]
-pub struct OutboxSender {
+pub(crate) struct OutboxSender {
     /// Windows of the queues that have envelopes.
     windows: BTreeMap<ShardId, SendWindow>,
     /// Per sending shard: the newest received envelope that this leader has proposed.
@@ -59,7 +59,12 @@ pub struct OutboxSender {
 
 impl OutboxSender {
     /// Returns the batches that can be sent to one shard now, within the in-flight limit.
-    pub fn send(&mut self, outbox: &Outbox, to: ShardId, now: Duration) -> Vec<EnvelopeBatch> {
+    pub(crate) fn send(
+        &mut self,
+        outbox: &Outbox,
+        to: ShardId,
+        now: Duration,
+    ) -> Vec<EnvelopeBatch> {
         let (first, end) = outbox.range(to);
         let window = self.windows.entry(to).or_default();
         let first = first.max(window.first);
@@ -78,7 +83,7 @@ impl OutboxSender {
     }
 
     /// Returns batches to send again, for every shard whose acknowledgement is overdue.
-    pub fn resend(&mut self, outbox: &Outbox, now: Duration) -> Vec<EnvelopeBatch> {
+    pub(crate) fn resend(&mut self, outbox: &Outbox, now: Duration) -> Vec<EnvelopeBatch> {
         self.windows.retain(|to, _| outbox.bytes_for(*to) > 0);
         let mut batches = Vec::new();
         for to in outbox.waiting() {
@@ -95,7 +100,7 @@ impl OutboxSender {
     }
 
     /// Restarts sending to a shard. The next `resend` repeats all unacknowledged envelopes.
-    pub fn reroute(&mut self, to: ShardId) {
+    pub(crate) fn reroute(&mut self, to: ShardId) {
         if let Some(window) = self.windows.get_mut(&to) {
             (window.next, window.waited) = (window.first, Duration::ZERO);
         }
@@ -103,7 +108,7 @@ impl OutboxSender {
 
     /// Records that another shard has applied all envelopes up to and including `upto`. Returns
     /// whether this is new. The caller must then remove them from the outbox.
-    pub fn taken(&mut self, outbox: &Outbox, by: ShardId, upto: u64, now: Duration) -> bool {
+    pub(crate) fn taken(&mut self, outbox: &Outbox, by: ShardId, upto: u64, now: Duration) -> bool {
         let (first, end) = outbox.range(by);
         let window = self.windows.entry(by).or_default();
         let is_new = (first.max(window.first)..end).contains(&upto);
@@ -119,7 +124,7 @@ impl OutboxSender {
     /// Returns the approximate number of unacknowledged bytes for the receiving shard with the
     /// most.
     #[must_use]
-    pub fn under_way(&self, outbox: &Outbox) -> usize {
+    pub(crate) fn under_way(&self, outbox: &Outbox) -> usize {
         let left = |to: ShardId| {
             let (first, end) = outbox.range(to);
             let taken =
@@ -133,7 +138,7 @@ impl OutboxSender {
 
     /// Decides whether to propose received envelopes: they must follow the last proposed envelope
     /// without a gap and include a new one.
-    pub fn admit(&mut self, from: ShardId, first: u64, count: u64, applied: u64) -> bool {
+    pub(crate) fn admit(&mut self, from: ShardId, first: u64, count: u64, applied: u64) -> bool {
         let known = self.proposed.get(&from).copied().unwrap_or(0).max(applied);
         let fits = first <= known + 1 && first + count > known + 1;
         if fits {
@@ -144,7 +149,7 @@ impl OutboxSender {
 
     /// Forgets which received envelopes were proposed, because a proposal was lost. They are
     /// accepted again when they are resent.
-    pub fn forget_proposed(&mut self) {
+    pub(crate) fn forget_proposed(&mut self) {
         self.proposed.clear();
     }
 }

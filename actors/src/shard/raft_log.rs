@@ -92,7 +92,7 @@ impl RaftLog {
 
     /// The index of the last entry since the start that has removed a member, or 0.
     #[must_use]
-    pub const fn removed_at(&self) -> u64 {
+    pub(crate) const fn removed_at(&self) -> u64 {
         self.removed_at
     }
 

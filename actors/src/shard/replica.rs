@@ -26,7 +26,7 @@ mod read_ahead;
 #[cfg(test)]
 mod tests;
 
-pub use catch_up::Lag;
+pub(crate) use catch_up::Lag;
 pub use outputs::{Outputs, Write};
 pub use pace::Pace;
 use piggyback::Piggyback;
@@ -229,7 +229,7 @@ impl Replica {
 
     /// Whether `advance` has work: messages, writes, reads, entries to apply, or proposals.
     #[must_use]
-    pub fn has_steps(&self) -> bool {
+    pub(crate) fn has_steps(&self) -> bool {
         self.raft.has_ready()
             || self.log().retained.is_wanted()
             || self.has_pending() && !self.has_deferred()
@@ -304,7 +304,7 @@ impl Replica {
     }
 
     /// Reports that the write with this ticket, and all earlier ones, are on disk.
-    pub fn persisted(&mut self, ticket: u64, out: &mut Outputs) {
+    pub(crate) fn persisted(&mut self, ticket: u64, out: &mut Outputs) {
         let mut upto = None;
         while let Some((_, last)) = self.writing.pop_front_if(|(written, _)| *written <= ticket) {
             upto = Some(last);
@@ -341,7 +341,7 @@ impl Replica {
 
     /// Whether writes must wait until the data of a received checkpoint is on disk.
     #[must_use]
-    pub const fn awaits_image(&self) -> bool {
+    pub(crate) const fn awaits_image(&self) -> bool {
         self.installing && self.installed.is_none()
     }
 
@@ -422,7 +422,11 @@ impl Replica {
     /// Reports a durable checkpoint at `position`, with the members at that position. It can be
     /// sent to other replicas, and the entries that it covers can be dropped. Returns the new start
     /// of the log, for the journal.
-    pub fn checkpointed(&mut self, position: LogPosition, members: ConfState) -> LogPosition {
+    pub(crate) fn checkpointed(
+        &mut self,
+        position: LogPosition,
+        members: ConfState,
+    ) -> LogPosition {
         // Only a leader knows the progress of the others.
         let progress = self.raft.raft.prs().iter().filter(|_| self.role.leads);
         let lowest = progress.map(|(_, progress)| progress.matched).min().unwrap_or(u64::MAX);
@@ -436,14 +440,14 @@ impl Replica {
     }
 
     /// Makes later checkpoints leave the entries after this index in the log, for a backup.
-    pub const fn keep_log_after(&mut self, index: Option<u64>) {
+    pub(crate) const fn keep_log_after(&mut self, index: Option<u64>) {
         self.needed_after = index;
     }
 
     /// Whether another replica needs a newer checkpoint than the last one. Calling this clears the
     /// flag.
     #[must_use]
-    pub fn wants_checkpoint(&self) -> bool {
+    pub(crate) fn wants_checkpoint(&self) -> bool {
         self.raft.store().take_wanted()
     }
 
@@ -456,7 +460,7 @@ impl Replica {
 
 /// Whether a message offers a checkpoint. The checkpoint's data must be sent before it.
 #[must_use]
-pub fn carries_image(message: &Message) -> bool {
+pub(crate) fn carries_image(message: &Message) -> bool {
     message.get_msg_type() == MessageType::MsgSnapshot
 }
 

@@ -406,7 +406,7 @@ impl State {
 
     /// Whether a mailbox, the directory or the schedule has changed since the last checkpoint.
     #[must_use]
-    pub fn is_dirty(&self) -> bool {
+    pub(crate) fn is_dirty(&self) -> bool {
         !self.dirty.is_empty() || self.is_directory_dirty() || self.schedule.is_dirty(self.level())
     }
 
@@ -436,7 +436,7 @@ impl State {
 
     /// Drops log entries in sealed runs from memory, after the checkpoint with these mailboxes has
     /// reached the disk.
-    pub fn checkpointed(&mut self, saved: &[(UserId, Number)]) {
+    pub(crate) fn checkpointed(&mut self, saved: &[(UserId, Number)]) {
         for (user, sealed_to) in saved {
             if let Some(warm) = self.warm.get_mut(user) {
                 checkpoint::evict(&mut warm.mailbox, *sealed_to);

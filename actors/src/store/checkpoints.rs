@@ -32,7 +32,7 @@ mod recovery;
 pub(super) mod value_log;
 mod writer;
 
-pub use layout::VALUE_BYTES_MAX;
+pub(crate) use layout::VALUE_BYTES_MAX;
 pub(super) use recovery::{OpenDatabase, open};
 
 /// Keys of a shard with their values.

@@ -302,7 +302,7 @@ fn identity_remedy(file: &Path) -> String {
 impl StoreError {
     /// Returns whether only a newer program can read this directory.
     #[must_use]
-    pub const fn needs_newer_program(&self) -> bool {
+    pub(crate) const fn needs_newer_program(&self) -> bool {
         matches!(self, Self::Newer { .. }) || self.unknown_level().is_some()
     }
 

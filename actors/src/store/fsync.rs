@@ -12,7 +12,9 @@
 mod seccomp_filter;
 
 #[cfg(target_os = "linux")]
-pub use seccomp_filter::{install_real_fsync, real_fsync_installed};
+pub use seccomp_filter::install_real_fsync;
+#[cfg(target_os = "linux")]
+pub(crate) use seccomp_filter::real_fsync_installed;
 
 /// Does nothing, because only Linux needs a filter.
 #[cfg(not(target_os = "linux"))]
@@ -23,6 +25,6 @@ pub const fn install_real_fsync() -> Result<(), super::StoreError> {
 /// Returns `true`, because sled's flush uses `fsync` on this system.
 #[cfg(not(target_os = "linux"))]
 #[must_use]
-pub const fn real_fsync_installed() -> bool {
+pub(crate) const fn real_fsync_installed() -> bool {
     true
 }

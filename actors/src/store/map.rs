@@ -19,25 +19,25 @@ const WITH_ZONES: u8 = 2;
 
 /// Storage of the cluster map.
 #[derive(Debug, Clone)]
-pub struct MapStore {
+pub(crate) struct MapStore {
     dir: PathBuf,
 }
 
 impl MapStore {
     /// Returns the storage in a data directory.
     #[must_use]
-    pub fn of(dir: &Path) -> Self {
+    pub(crate) fn of(dir: &Path) -> Self {
         Self { dir: dir.to_owned() }
     }
 
     /// Replaces the map durably and atomically. Blocks until it is on disk.
-    pub fn keep(&self, map: &ClusterMap) -> Result<(), StoreError> {
+    pub(crate) fn keep(&self, map: &ClusterMap) -> Result<(), StoreError> {
         let version = if map.zones.is_empty() { VERSION } else { WITH_ZONES };
         replace(&self.dir, FILE, &codec::seal(version, map))
     }
 
     /// Reads the map. Returns `None` if the nodes of the cluster have never changed.
-    pub fn read(&self) -> Result<Option<ClusterMap>, StoreError> {
+    pub(crate) fn read(&self) -> Result<Option<ClusterMap>, StoreError> {
         let file = self.dir.join(FILE);
         let Some(bytes) = read_if_present(&file)? else { return Ok(None) };
         let version = if bytes.first() == Some(&VERSION) { VERSION } else { WITH_ZONES };

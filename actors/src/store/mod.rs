@@ -53,9 +53,10 @@ mod tests;
 
 pub use crate::file_system::free_bytes;
 use checkpoints::OpenDatabase;
+pub(crate) use checkpoints::VALUE_BYTES_MAX;
 pub use checkpoints::{
     Checkpoint, CheckpointOptions, Checkpoints, Chunk, Last, Pairs, Replicas, Reply, ShardImage,
-    Stored, VALUE_BYTES_MAX,
+    Stored,
 };
 pub use damage_log::DamageLog;
 pub(crate) use damage_log::{Database, Poison, ShardDamage, VALUES_MAX};
@@ -63,7 +64,8 @@ pub use damaged_data::{DamagedData, RestoreOutcome, data_set_aside, restore_data
 pub(crate) use durable_file::read_or_default;
 pub use durable_file::replace;
 pub use error::{StoreError, SystemError};
-pub use fsync::{install_real_fsync, real_fsync_installed};
+pub use fsync::install_real_fsync;
+pub(crate) use fsync::real_fsync_installed;
 pub(crate) use identity::lock;
 pub use identity::{ClusterId, ExpectedIdentity, FORMAT, Identity, StoreId, is_in_use};
 pub use incarnations::{IncarnationStore, Incarnations, KnownDirectory};
@@ -71,12 +73,12 @@ pub use journal::{
     Durability, EntriesRead, Fatal, Journal, JournalOptions, JournalStats, LogStart, Record,
     Recovered, Written,
 };
-pub use map::MapStore;
-pub use peer_progress::ProgressStore;
+pub(crate) use map::MapStore;
+pub(crate) use peer_progress::ProgressStore;
 pub use resource_check::check_resources;
 
 /// Minimum number of replicas with which a shard can restore a lost one.
-pub const REPLICAS_TO_SPARE_ONE: u16 = 3;
+pub(crate) const REPLICAS_TO_SPARE_ONE: u16 = 3;
 
 /// Policy if sled's writes may not reach the disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -19,25 +19,25 @@ const VERSION: u8 = 1;
 
 /// Storage of the progress records.
 #[derive(Debug, Clone)]
-pub struct ProgressStore {
+pub(crate) struct ProgressStore {
     dir: PathBuf,
 }
 
 impl ProgressStore {
     /// Returns the storage in a data directory.
     #[must_use]
-    pub fn of(dir: &Path) -> Self {
+    pub(crate) fn of(dir: &Path) -> Self {
         Self { dir: dir.to_owned() }
     }
 
     /// Replaces the records durably and atomically. Blocks until they are on disk.
-    pub fn keep(&self, records: &Records) -> Result<(), StoreError> {
+    pub(crate) fn keep(&self, records: &Records) -> Result<(), StoreError> {
         replace(&self.dir, FILE, &codec::seal(VERSION, records))
     }
 
     /// Reads the records. Logs a damaged file and returns no records, because the next report of
     /// each node restores them.
-    pub fn read(&self) -> Result<Records, StoreError> {
+    pub(crate) fn read(&self) -> Result<Records, StoreError> {
         read_or_default(&self.dir.join(FILE), VERSION)
     }
 }

@@ -20,7 +20,7 @@ pub const LINGER: Duration = Duration::from_millis(1_500);
 /// Time after which sessions have normally attached to a new leader.
 pub const SETTLE: Duration = Duration::from_secs(4);
 /// Maximum number of sessions that watch one user.
-pub const WATCHERS_MAX: usize = 10_000;
+pub(crate) const WATCHERS_MAX: usize = 10_000;
 /// Interval between searches for expired subscriptions.
 const EXPIRE_EVERY: Duration = Duration::from_secs(30);
 
@@ -135,7 +135,7 @@ impl Watchers {
     /// Returns the last reported status of a watched user with the watching sessions, or `None` if
     /// there are none.
     #[must_use]
-    pub fn watching(&self, user: &UserId, now: Duration) -> Option<Change> {
+    pub(crate) fn watching(&self, user: &UserId, now: Duration) -> Option<Change> {
         self.users.get(user).map(|watched| watched.change(user, now))
     }
 

@@ -283,7 +283,7 @@ impl User {
 
     /// Returns whether a session waits for a page of the log.
     #[must_use]
-    pub fn is_reading(&self) -> bool {
+    pub(crate) fn is_reading(&self) -> bool {
         self.sessions.iter().any(|a| a.reading.is_some() || a.pulling.is_some())
     }
 

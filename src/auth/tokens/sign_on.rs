@@ -27,7 +27,7 @@ use crate::auth::{Mailboxes, access_of};
 const TICKET_LIFE: Duration = Duration::from_secs(120);
 
 /// Single sign-on of a cluster that has a provider.
-pub struct SignOn<'a> {
+pub(crate) struct SignOn<'a> {
     tokens: &'a Tokens,
     issuer: &'a Issuer,
     provider: &'a Provider,
@@ -35,7 +35,7 @@ pub struct SignOn<'a> {
 
 /// Login that the provider has confirmed.
 #[derive(Debug)]
-pub struct ConfirmedLogin {
+pub(crate) struct ConfirmedLogin {
     /// Owner of the account.
     pub user: UserId,
     revocations: u32,
@@ -45,7 +45,7 @@ pub struct ConfirmedLogin {
 
 impl<'a> SignOn<'a> {
     /// Fails with `Disabled` if the cluster has no provider.
-    pub fn of(tokens: &'a Tokens) -> Result<Self, SignOnRefused> {
+    pub(crate) fn of(tokens: &'a Tokens) -> Result<Self, SignOnRefused> {
         let issuer = tokens.issuer.as_ref().ok_or(SignOnRefused::Disabled)?;
         let provider = issuer.provider.as_ref().ok_or(SignOnRefused::Disabled)?;
         Ok(Self { tokens, issuer, provider })
@@ -53,17 +53,17 @@ impl<'a> SignOn<'a> {
 
     /// Returns the provider's name for people.
     #[must_use]
-    pub fn label(&self) -> &'a str {
+    pub(crate) fn label(&self) -> &'a str {
         self.issuer.settings.label()
     }
 
     /// Begins a login that returns to `redirect_uri`.
-    pub async fn start(&self, redirect_uri: &str) -> Result<Authorization, SignOnRefused> {
+    pub(crate) async fn start(&self, redirect_uri: &str) -> Result<Authorization, SignOnRefused> {
         self.provider.start(redirect_uri).await.inspect_err(|refused| self.log(refused))
     }
 
     /// Uses the provider's code up. Creates the account at the first login, if the user is admitted.
-    pub async fn confirm(
+    pub(crate) async fn confirm(
         &self,
         code: &AuthorizationCode,
         invitation: Option<&dyn Invitation>,
@@ -101,7 +101,7 @@ impl<'a> SignOn<'a> {
     }
 
     /// Issues the ticket of a login.
-    pub fn ticket(&self, confirmed: &ConfirmedLogin) -> Result<IssuedToken, SigningFailed> {
+    pub(crate) fn ticket(&self, confirmed: &ConfirmedLogin) -> Result<IssuedToken, SigningFailed> {
         let now = (self.tokens.clock)();
         let (login, revocations) = (LoginId(rand::rng().random()), Some(confirmed.revocations));
         let grant = Grant { login, revocations, since: now, ..Grant::default() };
@@ -114,7 +114,7 @@ impl<'a> SignOn<'a> {
     /// Binds the login of a ticket to a device. Once the mailbox has recorded that device, no other
     /// one can use the ticket. Concurrent uses share one login, and are revoked together.
     /// [`Tokens::first_token`] issues the token for the result.
-    pub async fn redeem(
+    pub(crate) async fn redeem(
         &self,
         ticket: &str,
         login: NewLogin,

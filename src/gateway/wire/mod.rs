@@ -108,7 +108,7 @@ impl Error {
 
     /// Creates a `rate_limited` error with a retry time.
     #[must_use]
-    pub fn too_fast(message: &'static str, wait: Duration) -> Self {
+    pub(crate) fn too_fast(message: &'static str, wait: Duration) -> Self {
         Self { retry_after_ms: Some(millis(wait).max(1)), ..Self::new(Code::RateLimited, message) }
     }
 

@@ -58,7 +58,7 @@ impl Information {
 type RouteState = (SharedApi, Option<Information>);
 
 /// Returns the route. `None`: this node runs without the media service.
-pub fn routes(
+pub(crate) fn routes(
     rest: &Arc<impl Deref<Target = Api> + Send + Sync + 'static>,
     information: Option<Information>,
 ) -> Router {

@@ -92,7 +92,7 @@ impl Media {
     }
 
     /// Counts again unless the last count is fresh. Waits for the result for a short time.
-    pub async fn recount(&self, roster: &Roster) {
+    pub(crate) async fn recount(&self, roster: &Roster) {
         let mut last = self.counter.last.subscribe();
         if !self.counted(roster).is_some_and(|last| last.is_for(roster, FRESH)) {
             self.counter.wanted.notify_one();

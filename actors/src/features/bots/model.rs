@@ -7,7 +7,7 @@ use crate::message::Refusal;
 use crate::message::group::LinkHash;
 
 /// Maximum number of bots of one owner.
-pub const BOTS_MAX: usize = 20;
+pub(crate) const BOTS_MAX: usize = 20;
 /// Number of hexadecimal digits in the name of a bot's device.
 const DEVICE_DIGITS: usize = 24;
 
@@ -196,7 +196,7 @@ impl Bot {
 impl Call {
     /// Returns whether the shard must first create the mailbox. Refuses a creation that finds a
     /// mailbox or comes too late.
-    pub fn creates_mailbox(&self, exists: bool, now: Timestamp) -> Result<bool, Refusal> {
+    pub(crate) fn creates_mailbox(&self, exists: bool, now: Timestamp) -> Result<bool, Refusal> {
         match self {
             Self::Create { .. } if exists => Err(Refusal::Taken),
             Self::Create { until, .. } if now > *until => Err(Refusal::Unavailable),

@@ -17,7 +17,7 @@ use crate::migration;
 use crate::mutant::{Mutant, is_planted};
 
 /// Maximum number of devices per user.
-pub const DEVICES_MAX: usize = 8;
+pub(crate) const DEVICES_MAX: usize = 8;
 
 requests! {
     /// Lists the devices.

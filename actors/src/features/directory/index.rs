@@ -120,7 +120,7 @@ impl Index {
 
     /// Returns whether a block has changed since the last `save`.
     #[must_use]
-    pub fn is_dirty(&self) -> bool {
+    pub(crate) fn is_dirty(&self) -> bool {
         !self.changed.is_empty()
     }
 

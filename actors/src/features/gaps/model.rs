@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{Conversation, Epoch, Number, Seq};
 
 /// Maximum number of ranges in one list.
-pub const RANGES_MAX: usize = 16;
+pub(crate) const RANGES_MAX: usize = 16;
 /// Maximum number of conversations with expired ranges in a mailbox. Each checkpoint writes them.
-pub const EXPIRED_MAX: usize = 1_000;
+pub(crate) const EXPIRED_MAX: usize = 1_000;
 /// Number of conversations whose newest dropped entries a mailbox remembers at least.
-pub const TRIMMED_KEPT: usize = 10_000;
+pub(crate) const TRIMMED_KEPT: usize = 10_000;
 
 /// Ranges of sequence numbers in ascending order, with both ends included.
 ///

@@ -55,7 +55,7 @@ impl AccessRules {
 impl Group {
     /// Returns the rules of access, to store them.
     #[must_use]
-    pub const fn access_rules(&self) -> &AccessRules {
+    pub(crate) const fn access_rules(&self) -> &AccessRules {
         &self.access
     }
 
@@ -78,7 +78,7 @@ impl Group {
     }
 
     /// Replaces the link, or ends it. Only for admins. A repeated request changes nothing.
-    pub fn set_link(&mut self, by: &UserId, link: Option<LinkHash>) -> Result<(), Refusal> {
+    pub(crate) fn set_link(&mut self, by: &UserId, link: Option<LinkHash>) -> Result<(), Refusal> {
         let member = self.members.get(by).ok_or(Refusal::NotAMember)?;
         if !member.admin {
             return Err(Refusal::NotAnAdmin);
@@ -98,7 +98,7 @@ impl Group {
 
     /// Returns the title, if users can join by this link. A link ends with the last member.
     #[must_use]
-    pub fn title_by_link(&self, link: LinkHash) -> Option<&str> {
+    pub(crate) fn title_by_link(&self, link: LinkHash) -> Option<&str> {
         (self.access.link == Some(link) && !self.members.is_empty()).then_some(&*self.title)
     }
 

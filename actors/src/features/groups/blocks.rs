@@ -66,7 +66,7 @@ impl Group {
     }
 
     /// Restores the block lists from a checkpoint.
-    pub fn restore_blocks(&mut self, blocks: Blocks) {
+    pub(crate) fn restore_blocks(&mut self, blocks: Blocks) {
         self.blocks = blocks.into();
     }
 
@@ -76,7 +76,7 @@ impl Group {
     }
 
     /// Replaces the block list of a member. Returns whether it has changed.
-    pub fn set_block_list(&mut self, member: &UserId, list: Option<BlockList>) -> bool {
+    pub(crate) fn set_block_list(&mut self, member: &UserId, list: Option<BlockList>) -> bool {
         let list = list.filter(|_| self.has(member));
         let is_new = self.blocks.get(member) != list.as_ref();
         match list {
@@ -88,14 +88,14 @@ impl Group {
     }
 
     /// Records a new message, if a member has blocked its sender.
-    pub fn record_blocked_message(&mut self, from: &UserId, seq: Seq) {
+    pub(crate) fn record_blocked_message(&mut self, from: &UserId, seq: Seq) {
         if self.is_blocked(from) {
             self.blocked_senders.get_or_default(from).add(seq);
         }
     }
 
     /// Records the unreported messages of the senders on a member's new block list.
-    pub fn record_earlier_messages(&mut self, member: &UserId, posts: SenderLookup<'_>) {
+    pub(crate) fn record_earlier_messages(&mut self, member: &UserId, posts: SenderLookup<'_>) {
         let Some(list) = self.blocks.get(member) else { return };
         let (after, to) = self.unreported();
         for (from, seq) in posts(after, to) {

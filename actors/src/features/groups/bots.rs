@@ -25,7 +25,7 @@ impl Group {
     }
 
     /// Records that a member is a bot.
-    pub fn mark_bot(&mut self, user: &UserId, access: BotAccess) {
+    pub(crate) fn mark_bot(&mut self, user: &UserId, access: BotAccess) {
         if let Some(member) = self.members.get(user) {
             self.index.leave(user, member.at);
             self.bots.insert(user.clone(), access);
@@ -34,7 +34,7 @@ impl Group {
 
     /// Returns whether a present or former member is a bot that only writes.
     #[must_use]
-    pub fn is_writer(&self, user: &UserId) -> bool {
+    pub(crate) fn is_writer(&self, user: &UserId) -> bool {
         self.bots.get(user) == Some(&BotAccess::Write)
     }
 

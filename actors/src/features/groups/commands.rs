@@ -58,7 +58,7 @@ impl Group {
     }
 
     /// Answers a repeated creation request: succeeds if it equals the first one.
-    pub fn created_again(
+    pub(crate) fn created_again(
         &self,
         by: &UserId,
         title: &str,

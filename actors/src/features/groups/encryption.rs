@@ -15,12 +15,12 @@ impl Group {
     }
 
     /// Restores the mark from a checkpoint.
-    pub const fn restore_encryption(&mut self, is_encrypted: bool) {
+    pub(crate) const fn restore_encryption(&mut self, is_encrypted: bool) {
         self.is_encrypted = is_encrypted;
     }
 
     /// Records the kind of an accepted message. The mark is never removed.
-    pub fn record_kind(&mut self, kind: &Kind, level: u8) {
+    pub(crate) fn record_kind(&mut self, kind: &Kind, level: u8) {
         self.is_encrypted |=
             migration::marks_encrypted_groups(level) && matches!(kind.as_str(), "mls" | ".mls");
     }

@@ -14,7 +14,7 @@ pub type FormerMembers = BTreeMap<UserId, (Seq, Seq)>;
 
 impl Group {
     /// Returns the members who were in the group before entry `seq`.
-    pub fn roster_at(&mut self, seq: Seq) -> Roster {
+    pub(crate) fn roster_at(&mut self, seq: Seq) -> Roster {
         let all = self.roster();
         if self.joined.values().all(|joined| *joined < seq) {
             return all;
@@ -28,14 +28,14 @@ impl Group {
     }
 
     /// Returns the former members who were in the group at entry `seq`.
-    pub fn former_at(&self, seq: Seq) -> impl Iterator<Item = &UserId> {
+    pub(crate) fn former_at(&self, seq: Seq) -> impl Iterator<Item = &UserId> {
         let was_there = move |(from, to): &(Seq, Seq)| *from < seq && seq < *to;
         self.former.iter().filter(move |(_, stay)| was_there(stay)).map(|(user, _)| user)
     }
 
     /// Records the members that leave with entry `seq`. `low` is the newest dropped entry of the
     /// group's log.
-    pub fn remember_leaving(&mut self, by: &UserId, news: &News, seq: Seq, low: Seq) {
+    pub(crate) fn remember_leaving(&mut self, by: &UserId, news: &News, seq: Seq, low: Seq) {
         let gone = match news {
             News::Removed(users) => users.as_slice(),
             News::Left => std::slice::from_ref(by),
@@ -63,7 +63,7 @@ impl Group {
     }
 
     /// Restores the former members from a checkpoint.
-    pub fn restore_former(&mut self, former: FormerMembers) {
+    pub(crate) fn restore_former(&mut self, former: FormerMembers) {
         self.former = former.into();
     }
 }

@@ -59,8 +59,7 @@ pub use self::access::AccessRules;
 pub use self::blocks::Blocks;
 pub use self::former_members::FormerMembers;
 pub(crate) use self::receipts::DueReceipt;
-pub use self::receipts::SenderLookup;
-pub use self::removals::Removals;
+pub(crate) use self::receipts::SenderLookup;
 pub(crate) use self::stored_form::Positions;
 
 requests! {
@@ -128,7 +127,7 @@ pub(crate) struct Member {
 
 /// Progress in a conversation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Watermarks {
+pub(crate) struct Watermarks {
     /// Newest delivered message.
     pub delivered: Seq,
     /// Newest read message. Never above `delivered`.
@@ -211,12 +210,12 @@ impl Group {
 
     /// Returns the newest message to which members' mailboxes only refer.
     #[must_use]
-    pub const fn referred(&self) -> Seq {
+    pub(crate) const fn referred(&self) -> Seq {
         self.referred
     }
 
     /// Records that members' mailboxes only refer to this message.
-    pub fn refer(&mut self, seq: Seq) {
+    pub(crate) fn refer(&mut self, seq: Seq) {
         self.referred = seq;
     }
 
@@ -338,7 +337,7 @@ impl Group {
     }
 
     /// Like `progress`, with the messages that each person never received.
-    pub fn progress_with_expired(
+    pub(crate) fn progress_with_expired(
         &self,
         by: &UserId,
     ) -> Result<Vec<(Progress, SeqRanges)>, Refusal> {
@@ -365,7 +364,7 @@ impl Group {
 
     /// Returns whether all counters are below `end`. Otherwise the stored data is damaged.
     #[must_use]
-    pub fn is_sound(&self, end: u64) -> bool {
+    pub(crate) fn is_sound(&self, end: u64) -> bool {
         let of = |m: &Member| [m.joining_order, m.at.delivered.0, m.at.read.0];
         let mut numbers = self.members.values().flat_map(of);
         self.joined_total < end && self.referred.0 < end && numbers.all(|number| number < end)

@@ -47,7 +47,7 @@ impl Index {
 
 /// Function that returns sender and sequence number of the messages in a range, in order. The range
 /// excludes the first argument and includes the second.
-pub type SenderLookup<'a> = &'a dyn Fn(Seq, Seq) -> Vec<(UserId, Seq)>;
+pub(crate) type SenderLookup<'a> = &'a dyn Fn(Seq, Seq) -> Vec<(UserId, Seq)>;
 
 /// Senders who get a receipt, each with the oldest message that it passes for the first time.
 type Senders = BTreeMap<UserId, Seq>;
@@ -72,7 +72,7 @@ impl Group {
     }
 
     /// Updates the progress of a member. Returns whether it has changed.
-    pub fn advance_member(&mut self, by: &UserId, had: Watermarks, head: Seq) -> bool {
+    pub(crate) fn advance_member(&mut self, by: &UserId, had: Watermarks, head: Seq) -> bool {
         let Some(member) = self.members.get_mut(by).filter(|_| !self.bots.contains_key(by)) else {
             return false;
         };
@@ -122,7 +122,7 @@ impl Group {
 
     /// Returns a range that covers the lookups of `sweep_receipts` after any change.
     #[must_use]
-    pub fn unreported(&self) -> (Seq, Seq) {
+    pub(crate) fn unreported(&self) -> (Seq, Seq) {
         (self.reported.read.min(self.reported.delivered), Seq(u64::MAX))
     }
 
@@ -130,7 +130,7 @@ impl Group {
     /// several receipts, their ranges together do: lookups begin only when one of the two slowest
     /// members moves.
     #[must_use]
-    pub fn lookups_after_receipt(&self, by: &UserId, had: Watermarks) -> Vec<(Seq, Seq)> {
+    pub(crate) fn lookups_after_receipt(&self, by: &UserId, had: Watermarks) -> Vec<(Seq, Seq)> {
         let had = Watermarks { delivered: had.delivered.max(had.read), ..had };
         let mut ranges = Vec::new();
         for kind in KINDS {

@@ -9,22 +9,22 @@ use crate::message::Refusal;
 use crate::message::group::News;
 
 /// Removed users with the time of their removal, the newest last.
-pub type Removals = VecDeque<(UserId, Timestamp)>;
+pub(crate) type Removals = VecDeque<(UserId, Timestamp)>;
 
 impl Group {
     /// Returns the removals, to store them.
     #[must_use]
-    pub const fn removals(&self) -> &Removals {
+    pub(crate) const fn removals(&self) -> &Removals {
         self.removals.items()
     }
 
     /// Restores the removals from a checkpoint.
-    pub fn restore_removals(&mut self, removals: Removals) {
+    pub(crate) fn restore_removals(&mut self, removals: Removals) {
         self.removals = removals.into_iter().collect();
     }
 
     /// Records the members that a change removes, and forgets the users that it adds.
-    pub fn update_removals(&mut self, news: &News, at: Timestamp) {
+    pub(crate) fn update_removals(&mut self, news: &News, at: Timestamp) {
         match news {
             News::Removed(users) => self.record_removals(users, at),
             News::Added { users, .. } => self.removals.retain(|(user, _)| !users.contains(user)),
@@ -33,7 +33,7 @@ impl Group {
     }
 
     /// Closes the present link and invitations to a member whom an operator removes.
-    pub fn record_expulsion(&mut self, user: &UserId, at: Timestamp) {
+    pub(crate) fn record_expulsion(&mut self, user: &UserId, at: Timestamp) {
         if self.has(user) {
             self.access.removed(std::slice::from_ref(user));
             self.record_removals(std::slice::from_ref(user), at);

@@ -200,7 +200,7 @@ impl KeyDirectory {
 
     /// Returns the last-resort package of each device in the chain.
     #[must_use]
-    pub fn reusable(&self, user: &UserId, except: Option<&DeviceId>) -> Packages {
+    pub(crate) fn reusable(&self, user: &UserId, except: Option<&DeviceId>) -> Packages {
         let devices = self.devices(user).into_iter().filter(|device| Some(device) != except);
         let last = |device| self.packages.get(&device).map(|stock| (device, stock.last.clone()));
         devices.filter_map(last).collect()

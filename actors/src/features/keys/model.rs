@@ -12,7 +12,7 @@ use crate::ids::{DeviceId, UserId};
 use crate::message::{provisional, recovery};
 
 /// Maximum size of a chain entry in bytes.
-pub const ENTRY_BYTES_MAX: usize = 1_024;
+pub(crate) const ENTRY_BYTES_MAX: usize = 1_024;
 /// Maximum number of entries in a chain.
 pub const ENTRIES_MAX: usize = 256;
 /// Maximum size of a key package in bytes.

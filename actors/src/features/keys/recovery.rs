@@ -160,7 +160,7 @@ impl KeyDirectory {
 
     /// Returns the heads that will need a renewal, newest first. The files of a replaced head
     /// outlast it, unless its renewal was overdue.
-    pub fn heads_to_renew(&self) -> impl Iterator<Item = &Head> {
+    pub(crate) fn heads_to_renew(&self) -> impl Iterator<Item = &Head> {
         let replaced = self.recovery.replaced.heads.iter().rev();
         let overdue = replaced.filter(|old| old.head.renew_at <= old.at).map(|old| &old.head);
         self.recovery.backup.head.as_deref().into_iter().chain(overdue)

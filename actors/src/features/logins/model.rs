@@ -132,7 +132,7 @@ impl Access {
 
     /// Returns whether a device was removed since there were this many revocations.
     #[must_use]
-    pub fn has_removed_since(&self, device: &DeviceId, revocations: u32) -> bool {
+    pub(crate) fn has_removed_since(&self, device: &DeviceId, revocations: u32) -> bool {
         self.removed.iter().any(|it| it.device == *device && revocations < it.revocation)
     }
 
@@ -189,7 +189,7 @@ impl Access {
 
     /// Returns whether the user has removed a device.
     #[must_use]
-    pub fn has_removed(&self, device: &DeviceId) -> bool {
+    pub(crate) fn has_removed(&self, device: &DeviceId) -> bool {
         self.removed.iter().any(|removed| removed.device == *device)
     }
 

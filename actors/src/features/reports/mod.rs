@@ -95,7 +95,7 @@ impl Reports {
     /// Returns the result of a refused or repeated report, and `None` for any other call. Leaders
     /// answer such a report without a log entry.
     #[must_use]
-    pub fn result_without_change(&self, call: &Call) -> Option<Result<(), Refusal>> {
+    pub(crate) fn result_without_change(&self, call: &Call) -> Option<Result<(), Refusal>> {
         let Call::Create(key, report) = call else { return None };
         if let Some(row) = self.0.iter().find(|row| row.key == *key) {
             let is_repeated = row.fingerprint == fingerprint(report);

@@ -8,13 +8,13 @@ use super::privacy;
 use crate::ids::{Conversation, GroupId, Timestamp, UserId};
 
 /// Maximum number of users that a user may block.
-pub const BLOCKED_MAX: usize = 1_000;
+pub(crate) const BLOCKED_MAX: usize = 1_000;
 /// Maximum number of conversations that a user may mute.
-pub const MUTES_MAX: usize = 2_000;
+pub(crate) const MUTES_MAX: usize = 2_000;
 /// Maximum length of a display name in bytes.
 pub const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of the "about" text in bytes.
-pub const ABOUT_BYTES_MAX: usize = 512;
+pub(crate) const ABOUT_BYTES_MAX: usize = 512;
 /// Maximum length of the reference to a profile picture in bytes.
 pub const AVATAR_BYTES_MAX: usize = 1_024;
 

@@ -145,7 +145,7 @@ pub enum Call {
 impl Call {
     /// Returns whether the shard must first create the mailbox. Refuses a registration that finds a
     /// mailbox or comes too late.
-    pub fn creates_mailbox(&self, exists: bool, now: Timestamp) -> Result<bool, Refusal> {
+    pub(crate) fn creates_mailbox(&self, exists: bool, now: Timestamp) -> Result<bool, Refusal> {
         match self {
             Self::Register { .. } if exists => Err(Refusal::Taken),
             Self::Register { until, .. } if now > *until => Err(Refusal::Unavailable),

@@ -131,7 +131,7 @@ pub fn profile(chunks: &[Vec<u8>], user: &UserId) -> Result<VisibleProfile, BadB
 }
 
 /// Reads only the part of a head that the directory copies.
-pub fn account_summary(head: &[u8]) -> Result<AccountSummary, BadBytes> {
+pub(crate) fn account_summary(head: &[u8]) -> Result<AccountSummary, BadBytes> {
     // The summary does not depend on the owner.
     let FullHead { features, index, .. } = read_head(UserId::of_operators(), head)?;
     Ok(features.account_summary(index.is_some_and(|index| index.erased)))
@@ -159,7 +159,7 @@ impl Loader {
     /// Leaves the sealed runs of the ledger and of the `cid`s on disk (see `paged_queue`). Has no
     /// effect on old data that has no summaries of them.
     #[must_use]
-    pub fn partial(self) -> Self {
+    pub(crate) fn partial(self) -> Self {
         Self { is_partial: self.whole.lists.is_some(), ..self }
     }
 

@@ -104,7 +104,12 @@ impl Mailbox {
 
     /// Erases the copies of messages whose time is over. Each mailbox does that for its own copies,
     /// and a group also for the members whose mailboxes only refer to the message.
-    pub fn end_messages(&mut self, ended: Vec<ErasureTarget>, now: Now, effects: &mut Vec<Effect>) {
+    pub(crate) fn end_messages(
+        &mut self,
+        ended: Vec<ErasureTarget>,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
         if self.erased {
             return;
         }
@@ -189,7 +194,7 @@ impl Mailbox {
     }
 
     /// Removes the content of erased messages from entries for a reader.
-    pub fn hide_erased(&self, entries: &mut [Entry]) {
+    pub(crate) fn hide_erased(&self, entries: &mut [Entry]) {
         if self.erasures.is_empty() {
             return;
         }

@@ -120,7 +120,7 @@ impl Log {
 impl Mailbox {
     /// Returns the time at which the first message disappears.
     #[must_use]
-    pub fn next_end(&self) -> Option<Timestamp> {
+    pub(crate) fn next_end(&self) -> Option<Timestamp> {
         self.log.purge.next_end()
     }
 
@@ -155,7 +155,7 @@ impl Mailbox {
     /// Returns a run on disk that may contain erased messages, or messages whose time is over at
     /// `now`. Without `now`, only the former.
     #[must_use]
-    pub fn run_to_purge(&self, now: Option<Timestamp>) -> Option<SealedRun> {
+    pub(crate) fn run_to_purge(&self, now: Option<Timestamp>) -> Option<SealedRun> {
         self.runs_to_purge(now).next()
     }
 
@@ -167,7 +167,7 @@ impl Mailbox {
     /// Removes the content of erased messages from a run that was read from disk. The next
     /// checkpoint writes the run. Returns the messages whose time is over, or `None` if the run was
     /// deleted meanwhile.
-    pub fn purge_run(
+    pub(crate) fn purge_run(
         &mut self,
         run: SealedRun,
         entries: &[Entry],

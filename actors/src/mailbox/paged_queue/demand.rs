@@ -32,7 +32,7 @@ impl Mailbox {
     /// Returns the runs to read before a change. `now` is `None` if the batch changes the retention
     /// times.
     #[must_use]
-    pub fn runs_for_change(&self, change: &Change, now: Option<Now>) -> Vec<RowRun> {
+    pub(crate) fn runs_for_change(&self, change: &Change, now: Option<Now>) -> Vec<RowRun> {
         match change {
             Change::Append { send, .. } => self.runs_for_send(send),
             Change::Acknowledge { n, .. } => self.undelivered_runs(*n),
@@ -50,7 +50,7 @@ impl Mailbox {
 
     /// Returns the runs to read before an envelope is applied.
     #[must_use]
-    pub fn runs_for_envelope(&self, what: &EnvelopeKind) -> Vec<RowRun> {
+    pub(crate) fn runs_for_envelope(&self, what: &EnvelopeKind) -> Vec<RowRun> {
         match what {
             EnvelopeKind::Sent { cid, .. } => self.runs_with_cid(cid),
             EnvelopeKind::Spread {
@@ -79,7 +79,7 @@ impl Mailbox {
 
     /// Returns the runs to read before the leader handles a request.
     #[must_use]
-    pub fn runs_for_request(&self, request: &ShardRequest) -> Vec<RowRun> {
+    pub(crate) fn runs_for_request(&self, request: &ShardRequest) -> Vec<RowRun> {
         match request {
             ShardRequest::Send { send, .. } => self.runs_for_send(send),
             ShardRequest::Settled { copies, .. } => self.runs_for_cids(copies, false),
@@ -99,7 +99,7 @@ impl Mailbox {
 
     /// Returns the runs to read before these `cid`s are looked up, and before `all` are listed.
     #[must_use]
-    pub fn runs_for_cids(&self, uses: &[CidUse], all: bool) -> Vec<RowRun> {
+    pub(crate) fn runs_for_cids(&self, uses: &[CidUse], all: bool) -> Vec<RowRun> {
         let rows = &self.cids.rows;
         if all && self.cids.count() <= LISTED_MAX {
             return of_cids(rows.runs_within(|()| true));

@@ -30,7 +30,8 @@ mod waiting_messages;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use room::{Room, Size};
+pub use room::Room;
+pub(crate) use room::Size;
 use serde::Serialize;
 pub use usage::Usage;
 pub(super) use usage::UsageHistory;
@@ -90,18 +91,18 @@ impl Mailbox {
 
     /// Returns whether the owner is a member of a group.
     #[must_use]
-    pub fn is_member_of(&self, group: &GroupId) -> bool {
+    pub(crate) fn is_member_of(&self, group: &GroupId) -> bool {
         self.memberships.get(group).is_some()
     }
 
     /// Returns the room that is left for a sender, in a mailbox of size `max`.
     #[must_use]
-    pub fn room_for(&self, sender: &UserId, max: Size) -> Room {
+    pub(crate) fn room_for(&self, sender: &UserId, max: Size) -> Room {
         self.shares.waiting.room(self.stranger(sender), self.delivered, max)
     }
 
     /// Checks that `by` may add the owner to another group. Others can add a user to `max` groups.
-    pub fn admit_membership(&self, by: &UserId, max: u64) -> Result<(), Limit> {
+    pub(crate) fn admit_membership(&self, by: &UserId, max: u64) -> Result<(), Limit> {
         let (mut of_contacts, mut by_stranger) = (0, BTreeMap::new());
         for (_, user) in self.present_additions() {
             match self.stranger(user) {

@@ -7,7 +7,7 @@ use crate::packet::Cost;
 
 /// Number and size of messages.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Size {
+pub(crate) struct Size {
     /// Number of messages.
     pub messages: u64,
     /// Size of the messages in bytes.

@@ -24,7 +24,7 @@ pub struct Usage {
 impl Usage {
     /// Returns the sum of both.
     #[must_use]
-    pub const fn plus(self, other: Self) -> Self {
+    pub(crate) const fn plus(self, other: Self) -> Self {
         let bytes = self.bytes.saturating_add(other.bytes);
         Self { bytes, groups: self.groups.saturating_add(other.groups) }
     }

@@ -87,7 +87,7 @@ impl CidLeases {
 impl ShardLeader {
     /// Gives a lease to an attached session, if no other one has just sent. Returns the event for
     /// it.
-    pub fn lease_cids(
+    pub(crate) fn lease_cids(
         &mut self,
         user: &UserId,
         session: SessionId,
@@ -100,7 +100,7 @@ impl ShardLeader {
     }
 
     /// Ends the leases on an unreachable node. Its sessions attach again, which ends theirs.
-    pub fn end_leases_on(&mut self, node: NodeId) {
+    pub(crate) fn end_leases_on(&mut self, node: NodeId) {
         self.cid_leases.by_user.retain(|_, lease| lease.holder.node != node);
     }
 

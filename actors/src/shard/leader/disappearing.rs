@@ -47,7 +47,7 @@ impl DisappearanceTimer {
 
 impl ShardLeader {
     /// Proposes the erasure of the messages whose time is over. The worker calls it at each tick.
-    pub fn end_messages(
+    pub(crate) fn end_messages(
         &mut self,
         replica: &mut Replica,
         now: Duration,
@@ -58,7 +58,7 @@ impl ShardLeader {
     }
 
     /// Proposes the erasure of these messages. A lost proposal is repeated.
-    pub fn propose_ends(replica: &mut Replica, user: &UserId, ended: Vec<ErasureTarget>) {
+    pub(crate) fn propose_ends(replica: &mut Replica, user: &UserId, ended: Vec<ErasureTarget>) {
         for part in ended.chunks(AT_ONCE) {
             let command = Command::Mailbox(user.clone(), Change::EndMessages(part.to_vec()));
             let _again_next_time = replica.propose(command, Origin::Shard);

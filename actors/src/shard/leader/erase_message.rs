@@ -42,7 +42,7 @@ impl Asked<'_> {
 
 impl ShardLeader {
     /// Proposes the erasure of a message.
-    pub fn propose_erasure(
+    pub(crate) fn propose_erasure(
         &mut self,
         replica: &mut Replica,
         owner: UserId,

@@ -101,12 +101,12 @@ impl ExpiryTimer {
 
 impl ShardLeader {
     /// Keeps the shard's time accurate to 20 seconds until `until`, for an attached device.
-    pub const fn keep_time_until(&mut self, until: Duration) {
+    pub(crate) const fn keep_time_until(&mut self, until: Duration) {
         self.expiry.attached_until = until;
     }
 
     /// Requests a log entry within a second.
-    pub const fn request_entry(&mut self) {
+    pub(crate) const fn request_entry(&mut self) {
         self.expiry.is_entry_requested = true;
     }
 }

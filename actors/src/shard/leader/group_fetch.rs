@@ -155,13 +155,18 @@ impl ShardLeader {
     }
 
     /// Answers the requests that waited for a group's mailbox, after it was loaded into memory.
-    pub fn fetch_warmed(&mut self, replica: &Replica, group: &UserId, out: &mut Vec<Output>) {
+    pub(crate) fn fetch_warmed(
+        &mut self,
+        replica: &Replica,
+        group: &UserId,
+        out: &mut Vec<Output>,
+    ) {
         self.fetch_server.mailbox_loaded(replica, group, out);
     }
 
     /// Drops the requests for a group that cannot be read from disk. The requesters try another
     /// replica.
-    pub fn fetch_lost(&mut self, group: &UserId) {
+    pub(crate) fn fetch_lost(&mut self, group: &UserId) {
         self.fetch_server.mailbox_lost(group);
     }
 }

@@ -36,7 +36,7 @@ impl ShardLeader {
     }
 
     /// Continues the read for which this run of the user's log was loaded from disk.
-    pub fn run_loaded(
+    pub(crate) fn run_loaded(
         &mut self,
         replica: &Replica,
         user: &UserId,
@@ -73,7 +73,7 @@ impl ShardLeader {
 
     /// Handles a run that cannot be read from disk. Requests for it are dropped without a reply, so
     /// the requesters try another replica.
-    pub fn run_lost(&mut self, purpose: RunPurpose) {
+    pub(crate) fn run_lost(&mut self, purpose: RunPurpose) {
         match purpose {
             RunPurpose::GroupMessages(ticket) => self.fetch_server.run_lost(ticket),
             RunPurpose::Search(ticket) => self.searches.run_lost(ticket),

@@ -81,7 +81,7 @@ use search::SearchQueue;
 pub use group_fetch::Source;
 pub use outputs::{Output, PageRequest, RunPurpose};
 pub(in crate::shard) use presence::last_attended;
-pub use presence::{presence_of, was_there_lately};
+pub(crate) use presence::{presence_of, was_there_lately};
 pub(crate) use push::ConnectedDevice;
 pub(in crate::shard) use push::Ring;
 pub use push::{MentionReader, Notice, Services};
@@ -248,7 +248,7 @@ impl ShardLeader {
     }
 
     /// Returns the requests that waited for this mailbox, after it was loaded into memory.
-    pub fn warmed(&mut self, user: &UserId) -> Vec<LeaderRequest> {
+    pub(crate) fn warmed(&mut self, user: &UserId) -> Vec<LeaderRequest> {
         self.load_queue.take(user)
     }
 

@@ -20,7 +20,7 @@ pub(super) struct PendingCursors {
 impl ShardLeader {
     /// Returns whether an acknowledgement of a device may not be committed yet.
     #[must_use]
-    pub fn has_pending_cursor(&self, user: &UserId, device: &DeviceId) -> bool {
+    pub(crate) fn has_pending_cursor(&self, user: &UserId, device: &DeviceId) -> bool {
         self.cursors.get(user, device) > Number(0)
     }
 }
@@ -63,7 +63,7 @@ impl PendingCursors {
 impl ShardLeader {
     /// Whether an acknowledgement only moves a cursor. It then causes no receipt.
     #[must_use]
-    pub fn only_moves_cursor(
+    pub(crate) fn only_moves_cursor(
         &self,
         state: &State,
         user: &UserId,

@@ -13,7 +13,7 @@ use crate::user::attention::Attention;
 /// the result is the same as for a user who was never online. The permission is checked for every
 /// reply and event.
 #[must_use]
-pub fn presence_of(owner: &Mailbox, terms: &Terms, by: &UserId, online: bool) -> Presence {
+pub(crate) fn presence_of(owner: &Mailbox, terms: &Terms, by: &UserId, online: bool) -> Presence {
     if owner.shows_itself_to(by) {
         Presence { online, last_seen: owner.last_seen(terms) }
     } else {
@@ -42,7 +42,7 @@ pub(in crate::shard) fn last_attended(
 /// Returns whether a user was probably online a moment ago, judged by the last recorded client
 /// activity.
 #[must_use]
-pub fn was_there_lately(owner: &Mailbox, terms: &Terms, wall: Timestamp) -> bool {
+pub(crate) fn was_there_lately(owner: &Mailbox, terms: &Terms, wall: Timestamp) -> bool {
     /// Maximum age of the last activity. Activity is recorded every 30 s and committed a little
     /// later. A time far in the future comes from a clock that was ahead.
     const SIGNS: Duration = Duration::from_secs(45);

@@ -485,7 +485,7 @@ impl PushScheduler {
 impl ShardLeader {
     /// Enables notifications for devices that have not acknowledged a message within `push_after`.
     #[must_use]
-    pub fn with_push(mut self, push_after: Option<Duration>) -> Self {
+    pub(crate) fn with_push(mut self, push_after: Option<Duration>) -> Self {
         self.push = PushScheduler::new(push_after);
         self
     }

@@ -52,7 +52,7 @@ impl ShardLeader {
     }
 
     /// Records that this number of sessions was asked.
-    pub fn settling(
+    pub(crate) fn settling(
         &mut self,
         replica: &mut Replica,
         ticket: u64,

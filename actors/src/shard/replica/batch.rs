@@ -28,7 +28,7 @@ impl Replica {
     /// Adds a command to the next batch. Fails unless this replica serves requests. The batch is
     /// proposed at the next step if a client waits for one of its commands, otherwise after
     /// `release`.
-    pub fn propose(&mut self, command: Command, origin: Origin) -> Result<(), Origin> {
+    pub(crate) fn propose(&mut self, command: Command, origin: Origin) -> Result<(), Origin> {
         if !self.role.serves || self.installing {
             return Err(origin);
         }
@@ -58,14 +58,14 @@ impl Replica {
 
     /// Whether commands wait to be proposed.
     #[must_use]
-    pub const fn has_pending(&self) -> bool {
+    pub(crate) const fn has_pending(&self) -> bool {
         !self.pending.is_empty()
     }
 
     /// Whether the pending commands are deferred so that they can share an entry. A separate entry
     /// for each would cost every replica a write.
     #[must_use]
-    pub const fn has_deferred(&self) -> bool {
+    pub(crate) const fn has_deferred(&self) -> bool {
         !self.pending.is_empty() && !self.released
     }
 

@@ -13,7 +13,7 @@ const PAGE_ENTRIES: u64 = 512;
 
 /// A follower that needs entries from the leader's journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Lag {
+pub(crate) struct Lag {
     /// The follower.
     pub follower: ReplicaId,
     /// Indexes for the next message. `None` while Raft waits for an answer.
@@ -25,12 +25,12 @@ pub struct Lag {
 impl Replica {
     /// Whether Raft has asked for entries from the journal. Calling this clears the flag.
     #[must_use]
-    pub fn wants_journal(&self) -> bool {
+    pub(crate) fn wants_journal(&self) -> bool {
         self.log().retained.take_wanted()
     }
 
     /// Returns the active followers of this leader that need entries from the journal.
-    pub fn lags(&self) -> impl Iterator<Item = Lag> {
+    pub(crate) fn lags(&self) -> impl Iterator<Item = Lag> {
         let followers = self.raft.raft.prs().iter();
         let active = followers.filter(|(_, it)| it.recent_active && self.needs_journal(it));
         active.map(|(id, progress)| {
@@ -45,7 +45,7 @@ impl Replica {
 
     /// Sends entries that were read from index `first` on, if the follower still needs them.
     /// Without entries, the journal has dropped them, and the follower gets a checkpoint.
-    pub fn send_retained(&mut self, follower: ReplicaId, first: u64, entries: Vec<Entry>) {
+    pub(crate) fn send_retained(&mut self, follower: ReplicaId, first: u64, entries: Vec<Entry>) {
         let progress = self.raft.raft.prs().get(follower.0);
         if !progress.is_some_and(|it| self.needs_journal(it) && it.next_idx == first) {
             return;
@@ -61,14 +61,14 @@ impl Replica {
 
     /// Whether this leader sends no entries to a follower until a checkpoint has arrived there.
     #[must_use]
-    pub fn owes_checkpoint(&self, follower: ReplicaId) -> bool {
+    pub(crate) fn owes_checkpoint(&self, follower: ReplicaId) -> bool {
         let progress = self.raft.raft.prs().get(follower.0);
         progress.is_some_and(|progress| progress.state == ProgressState::Snapshot)
     }
 
     /// Reports the index of the checkpoint that a follower gets. It can be newer than the one that
     /// Raft has asked for.
-    pub fn sends_checkpoint(&mut self, follower: ReplicaId, index: u64) {
+    pub(crate) fn sends_checkpoint(&mut self, follower: ReplicaId, index: u64) {
         let progress = self.raft.raft.mut_prs().get_mut(follower.0);
         if let Some(progress) = progress.filter(|it| it.state == ProgressState::Snapshot) {
             progress.pending_snapshot = index;

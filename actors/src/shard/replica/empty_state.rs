@@ -15,7 +15,7 @@ const TIMEOUTS_BEFORE_CAMPAIGN: usize = 3;
 impl Replica {
     /// Marks the state as lost. From then on this replica votes, but applies no entries. It
     /// hands its leadership over, and asks the leader for a checkpoint.
-    pub const fn lose_state(&mut self) {
+    pub(crate) const fn lose_state(&mut self) {
         self.lacks_state = true;
     }
 
@@ -38,7 +38,7 @@ impl Replica {
 
     /// Marks this replica as one that has never had a state. It neither votes nor leads until a
     /// leader has sent a checkpoint.
-    pub const fn begin_blank(&mut self) {
+    pub(crate) const fn begin_blank(&mut self) {
         (self.lacks_state, self.is_blank, self.is_dormant) = (true, true, true);
     }
 
@@ -56,7 +56,7 @@ impl Replica {
     }
 
     /// Drops the applied entries of a discarded replica. Returns the new start of the log.
-    pub fn drop_applied(&mut self) -> LogPosition {
+    pub(crate) fn drop_applied(&mut self) -> LogPosition {
         let applied = self.raft.raft.raft_log.applied;
         self.raft.mut_store().compact(applied)
     }

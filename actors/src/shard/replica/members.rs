@@ -136,7 +136,7 @@ impl Replica {
     }
 
     /// Returns the nodes whose replicas vote. These can be others than the configured ones.
-    pub fn voting_nodes(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn voting_nodes(&self) -> impl Iterator<Item = NodeId> {
         self.members().voters.iter().map(|id| ReplicaId(*id).node())
     }
 
@@ -170,7 +170,7 @@ impl Replica {
 
     /// Proposes the next membership change. Does nothing unless this replica serves requests and no
     /// other change is in progress.
-    pub fn change_members(
+    pub(crate) fn change_members(
         &mut self,
         wanted: &WantedMembers<'_>,
         present: impl Fn(NodeId) -> Option<ReplicaId>,
@@ -186,7 +186,7 @@ impl Replica {
 
     /// Returns whether this leader has a learner that still needs data or its vote.
     #[must_use]
-    pub fn is_filling(&self, wanted: &WantedMembers<'_>) -> bool {
+    pub(crate) fn is_filling(&self, wanted: &WantedMembers<'_>) -> bool {
         let is_complete =
             |id: ReplicaId| wanted.standby == Some(id.node()) && self.has_caught_up(id);
         !ids(&self.members().learners).all(is_complete)
@@ -256,7 +256,7 @@ impl Replica {
 
     /// Returns whether a transfer of the leadership is in progress.
     #[must_use]
-    pub fn is_transferring(&self) -> bool {
+    pub(crate) fn is_transferring(&self) -> bool {
         self.raft.raft.lead_transferee.is_some()
     }
 
@@ -277,7 +277,7 @@ impl Replica {
     /// that still hear the leader refuse their vote.
     ///
     /// A leader also gives up its transfer to that node, because a transfer blocks all proposals.
-    pub fn link_lost(&mut self, node: NodeId, linked: impl Fn(NodeId) -> bool) {
+    pub(crate) fn link_lost(&mut self, node: NodeId, linked: impl Fn(NodeId) -> bool) {
         self.unreachable(node);
         if self.installing {
             return;
@@ -333,7 +333,7 @@ impl Replica {
 
     /// Reports a new link. Starts an election soon if there is no leader and the linked nodes are a
     /// majority again. This saves waiting for the election timeout.
-    pub fn link_found(&mut self, linked: impl Fn(NodeId) -> bool) {
+    pub(crate) fn link_found(&mut self, linked: impl Fn(NodeId) -> bool) {
         if !self.installing
             && !self.role.leads
             && self.role.leader.is_none()
@@ -368,7 +368,7 @@ impl Replica {
     /// Whether leadership can be transferred to a node. Its replica must be receiving entries, and
     /// must not need a checkpoint.
     #[must_use]
-    pub fn could_lead(&self, node: NodeId) -> bool {
+    pub(crate) fn could_lead(&self, node: NodeId) -> bool {
         let progress = self.id_of(node).and_then(|id| self.raft.raft.prs().get(id));
         progress.is_some_and(|progress| {
             // After a lost link, Raft sends nothing to a replica that has all entries. Its state
@@ -380,7 +380,7 @@ impl Replica {
     }
 
     /// Reports whether a checkpoint has arrived at a node.
-    pub fn snapshot_sent(&mut self, node: NodeId, arrived: bool) {
+    pub(crate) fn snapshot_sent(&mut self, node: NodeId, arrived: bool) {
         use raft::SnapshotStatus::{Failure, Finish};
         if let Some(id) = self.id_of(node)
             && !self.installing

@@ -49,13 +49,13 @@ impl Piggyback {
 
 impl Replica {
     /// Removes the envelopes that another shard has applied from the outbox, with the next entry.
-    pub fn piggyback_taken(&mut self, by: ShardId, upto: u64) {
+    pub(crate) fn piggyback_taken(&mut self, by: ShardId, upto: u64) {
         let known = self.piggyback.taken.entry(by).or_default();
         *known = upto.max(*known);
     }
 
     /// Moves the cursor of a device with the next entry.
-    pub fn piggyback_cursor(&mut self, user: UserId, device: DeviceId, n: Number) {
+    pub(crate) fn piggyback_cursor(&mut self, user: UserId, device: DeviceId, n: Number) {
         let known = self.piggyback.cursors.entry((user, device)).or_default();
         *known = n.max(*known);
         if self.piggyback.cursors.len() >= CURSORS_MAX {
@@ -65,12 +65,12 @@ impl Replica {
 
     /// Whether a cursor of this user waits for the next entry.
     #[must_use]
-    pub fn has_piggybacked_cursor(&self, user: &UserId) -> bool {
+    pub(crate) fn has_piggybacked_cursor(&self, user: &UserId) -> bool {
         self.piggyback.cursors.keys().any(|(owner, _)| owner == user)
     }
 
     /// Proposes the piggybacked commands if they have waited long enough.
-    pub fn tick_piggyback(&mut self, now: Duration) {
+    pub(crate) fn tick_piggyback(&mut self, now: Duration) {
         if self.piggyback.is_empty() {
             return;
         }
@@ -81,7 +81,7 @@ impl Replica {
     }
 
     /// Adds the piggybacked commands to the next batch, which can still be deferred.
-    pub fn propose_piggybacked(&mut self) {
+    pub(crate) fn propose_piggybacked(&mut self) {
         if !self.piggyback.is_empty() {
             let commands = std::mem::take(&mut self.piggyback).into_commands();
             self.urgency = self.urgency.max(Urgency::Background);

@@ -80,7 +80,7 @@ impl Replica {
 
     /// Evicts mailboxes like [`State::evict`], except those of the entry that waits for the disk.
     /// On a slow disk, it could otherwise lose one mailbox while it waits for the next, without end.
-    pub fn evict(&mut self, bytes: usize, keep: impl Fn(&UserId) -> bool) -> usize {
+    pub(crate) fn evict(&mut self, bytes: usize, keep: impl Fn(&UserId) -> bool) -> usize {
         let mut needed = BTreeSet::new();
         if let Some(Ok(Some(batch))) = self.committed.front().map(decode_batch) {
             batch.for_each_owner(|user| {

@@ -40,7 +40,7 @@ impl State {
 
     /// Returns at most `most` users whose heads must be read, with the number of chunks of each.
     #[must_use]
-    pub fn heads_to_index(&self, most: usize) -> Vec<(UserId, u16)> {
+    pub(crate) fn heads_to_index(&self, most: usize) -> Vec<(UserId, u16)> {
         if self.is_below_floor() {
             return Vec::new();
         }
@@ -49,7 +49,7 @@ impl State {
     }
 
     /// Adds the entry for a head from the disk. A mailbox that was loaded meanwhile has a newer one.
-    pub fn index_head(&mut self, user: &UserId, summary: AccountSummary) {
+    pub(crate) fn index_head(&mut self, user: &UserId, summary: AccountSummary) {
         if self.unindexed.remove(user) {
             self.directory.update(user, summary);
         }

@@ -33,7 +33,10 @@ impl State {
 
     /// Returns the users after `after` who may have recent unacknowledged messages, in order.
     /// Changes since `refresh_changed` can be missing.
-    pub fn unacknowledged_after(&self, after: Option<&UserId>) -> impl Iterator<Item = &UserId> {
+    pub(crate) fn unacknowledged_after(
+        &self,
+        after: Option<&UserId>,
+    ) -> impl Iterator<Item = &UserId> {
         let first = self.schedule.next_unacknowledged(after);
         std::iter::successors(first, |user| self.schedule.next_unacknowledged(Some(user)))
     }

@@ -50,7 +50,7 @@ impl State {
     /// Evicts mailboxes from memory until about `bytes` are free. Mailboxes with changes that no
     /// checkpoint has yet stay, and those for which `keep` returns true. Returns the number of bytes
     /// freed.
-    pub fn evict(&mut self, bytes: usize, keep: impl Fn(&UserId) -> bool) -> usize {
+    pub(crate) fn evict(&mut self, bytes: usize, keep: impl Fn(&UserId) -> bool) -> usize {
         let (mut freed, mut kept) = (0, Vec::new());
         while freed < bytes
             && let Some(user) = self.loaded.turns.pop_front()
@@ -89,7 +89,7 @@ impl State {
     }
 
     /// Updates the sizes and the schedule for the mailboxes that commands have changed.
-    pub fn refresh_changed(&mut self) {
+    pub(crate) fn refresh_changed(&mut self) {
         for user in std::mem::take(&mut self.loaded.stale) {
             if let Some(warm) = self.warm.get_mut(&user) {
                 warm.usage.is_stale = false;

@@ -55,14 +55,14 @@ impl State {
     /// Returns a few mailboxes to load because their purge was interrupted, by a restart for
     /// example, with the number of chunks of each head.
     #[must_use]
-    pub fn unloaded_to_purge(&self) -> Vec<(UserId, u16)> {
+    pub(crate) fn unloaded_to_purge(&self) -> Vec<(UserId, u16)> {
         let cold = |user: &UserId| self.cold(user).map(|chunks| (user.clone(), chunks));
         self.schedule.to_purge.iter().filter_map(cold).take(LOADS_MAX).collect()
     }
 
     /// Returns runs on disk to read, at most one of each mailbox in memory. See
     /// `Mailbox::run_to_purge`.
-    pub fn runs_to_clean(&mut self, now: Option<Timestamp>) -> Vec<(UserId, SealedRun)> {
+    pub(crate) fn runs_to_clean(&mut self, now: Option<Timestamp>) -> Vec<(UserId, SealedRun)> {
         self.refresh_changed();
         let mut users = self.schedule.to_purge.clone();
         if let Some(now) = now {
@@ -74,7 +74,7 @@ impl State {
 
     /// Cleans a run that was read from disk. The next checkpoint writes it. Returns the messages in
     /// it whose time is over, and the next run of the mailbox with erased messages.
-    pub fn clean_run(
+    pub(crate) fn clean_run(
         &mut self,
         user: &UserId,
         run: SealedRun,

@@ -17,7 +17,7 @@ impl State {
     /// Returns the runs that must be read before this batch can be applied. Covers only the
     /// mailboxes in memory: `missing` names the others.
     #[must_use]
-    pub fn missing_runs(&self, batch: &Batch) -> BTreeMap<UserId, Vec<RowRun>> {
+    pub(crate) fn missing_runs(&self, batch: &Batch) -> BTreeMap<UserId, Vec<RowRun>> {
         let mut missing: BTreeMap<UserId, Vec<RowRun>> = BTreeMap::new();
         let mut need = |user: &UserId, runs: &dyn Fn(&Mailbox) -> Vec<RowRun>| {
             let partial = self.mailbox(user).filter(|mailbox| mailbox.is_partial());

@@ -20,7 +20,7 @@ use super::value_log::ValueLocation;
 /// Maximum size of a value, in bytes, for writers and readers alike. Far above all written values:
 /// a run ends with a whole row, which can have the names of all members of a group. A transfer
 /// must decode a value together with the rest of its piece.
-pub const VALUE_BYTES_MAX: usize = codec::DECODED_BYTES_MAX / 2;
+pub(crate) const VALUE_BYTES_MAX: usize = codec::DECODED_BYTES_MAX / 2;
 
 const HERE: u8 = 1;
 const IN_LOG: u8 = 2;

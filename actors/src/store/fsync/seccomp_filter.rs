@@ -40,7 +40,7 @@ pub fn install_real_fsync() -> Result<(), StoreError> {
 
 /// Returns whether the filter is installed. sled's flush then uses `fsync`.
 #[must_use]
-pub fn real_fsync_installed() -> bool {
+pub(crate) fn real_fsync_installed() -> bool {
     INSTALLED.load(Ordering::Acquire) && filters() != Some(0)
 }
 

@@ -11,11 +11,11 @@ use crate::message::sign_in::Challenge;
 use crate::message::uploaders::FileKey;
 
 /// Beginning of the name of each spare key.
-pub const SPARE_PREFIX: &str = ".spare-";
+pub(crate) const SPARE_PREFIX: &str = ".spare-";
 /// Maximum number of active spare keys in a chain.
-pub const SPARES_MAX: usize = 4;
+pub(crate) const SPARES_MAX: usize = 4;
 /// Time for which replaced heads and chains are kept.
-pub const REPLACED_KEPT: Duration = Duration::from_hours(30 * 24);
+pub(crate) const REPLACED_KEPT: Duration = Duration::from_hours(30 * 24);
 
 /// Data of an active spare key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

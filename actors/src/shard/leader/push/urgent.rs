@@ -67,7 +67,7 @@ impl ShardLeader {
     }
 
     /// Sends the notifications about the urgent message in entry `n`, except to connected devices.
-    pub fn hurry(
+    pub(crate) fn hurry(
         &mut self,
         replica: &Replica,
         user: &UserId,
