@@ -18,7 +18,8 @@ use crate::{Plant, Scenario, planted, told};
 
 const SEEDS: u64 = 60;
 /// Seed in which a checkpoint replaces damaged values without a new log entry. Few seeds have that.
-const REWRITING_SEED: u64 = 231_765_347;
+/// Another change of the code can make it miss that, which only costs the time of a search.
+const REWRITING_SEED: u64 = 231_765_443;
 /// Seeds with which a search has found a fault.
 const FAILED_SEEDS: [u64; 9] = [
     // The clock of a killed node was ahead, and its dead sockets displaced the new ones.
@@ -64,7 +65,14 @@ fn all_guarantees_hold_under_faults() {
         None => 0..number("ROOKERY_SEEDS").unwrap_or(SEEDS),
     };
     let whole = seeds.end - seeds.start >= SEEDS;
-    let summary = passing(seeds.chain(whole.then_some(REWRITING_SEED)));
+    let mut summary = passing(seeds);
+    // Each sixth seed ends with damage behind an absent replica.
+    for seed in (REWRITING_SEED..).step_by(6).take(200) {
+        if !whole || summary.counts.rewritten > 0 {
+            break;
+        }
+        summary.counts.add(passing(std::iter::once(seed)).counts);
+    }
     let all = summary.counts.nothing_is_missing() && summary.faults.iter().all(|n| *n > 0);
     assert!(!whole || all, "some kind of event or fault never happened");
 }
