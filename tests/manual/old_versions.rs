@@ -74,8 +74,9 @@ fn planted_versions_and_levels_are_found() {
 
 #[test]
 fn new_pages_of_the_manual_are_checked() {
-    for page in ["README.md", "docs/new.md", "docs/reference/new.md", "docs/internals/new.md"] {
-        assert!(is_checked(page), "{page}");
+    assert!(is_checked("README.md"));
+    for page in ["new", "reference/new", "internals/new"] {
+        assert!(is_checked(&format!("docs/{page}.md")), "{page}");
     }
     for page in ["CHANGELOG.md", "docs/reference/compatibility.md"] {
         assert!(!is_checked(page), "{page}");
