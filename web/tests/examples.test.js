@@ -10,7 +10,7 @@ import { dirname, join } from "node:path";
 import { after } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
-import { Nodes } from "../client/http.js";
+import { Nodes } from "../client/network/http.js";
 import { program } from "../client/tests/cluster.js";
 import { browserTest, enterPassword } from "./support/browser.js";
 import { becomes } from "./support/eventually.js";
