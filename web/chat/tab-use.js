@@ -2,6 +2,7 @@
 // waits for all such tabs, which share one lock. Unlike a busy tab (`ui/busy-tabs.js`), they delay no reload that the user wants.
 
 import { isAnyBusy } from "./ui/busy-tabs.js";
+import { countHolders, holdLock } from "./ui/shared-locks.js";
 
 /** @import { Client } from "../client/internal.js" */
 /** @import { Encryption } from "../e2ee/seal.js" */
@@ -29,10 +30,7 @@ export function hasWork({ chat: { data }, files, encryption, requests, player })
 }
 
 /** Returns the number of tabs that are in use, including this one. */
-export async function countTabsInUse() {
-  const { held = [] } = (await navigator.locks?.query()) ?? {};
-  return held.filter(({ name }) => name === USE_LOCK).length;
-}
+export const countTabsInUse = () => countHolders(USE_LOCK);
 
 /**
  * Follows the use of this tab, and applies an update once no tab is in use or busy.
@@ -47,7 +45,7 @@ export function updateWhenUnused(readTab, findUpdate) {
   /** @type {ReturnType<typeof setInterval> | undefined} */
   let timer;
   const markUse = async () => {
-    if (hasWork(await readTab()) || !document.hidden) return Boolean((release ??= holdLock()));
+    if (hasWork(await readTab()) || !document.hidden) return Boolean((release ??= holdLock(USE_LOCK)));
     const releasing = release?.();
     release = undefined;
     await releasing;
@@ -59,7 +57,7 @@ export function updateWhenUnused(readTab, findUpdate) {
     if (apply && !(await markUse()) && !(await countTabsInUse()) && !(await isAnyBusy())) apply();
   };
   const restart = () => {
-    release ??= holdLock();
+    release ??= holdLock(USE_LOCK);
     clearInterval(timer);
     if (document.hidden)
       timer = setInterval(() => check().catch((error) => console.warn("cannot update the page:", error)), CHECK_EVERY);
@@ -67,18 +65,6 @@ export function updateWhenUnused(readTab, findUpdate) {
   document.addEventListener("visibilitychange", restart);
   restart();
   return async () => {
-    if (!release && hasWork(await readTab())) release ??= holdLock();
-  };
-}
-
-/** Takes the lock. Returns a function that resolves when it has released it. */
-function holdLock() {
-  let end = () => {};
-  /** @type {Promise<void>} */
-  const ended = new Promise((resolve) => (end = resolve));
-  const held = navigator.locks?.request(USE_LOCK, { mode: "shared" }, () => ended);
-  return async () => {
-    end();
-    await held;
+    if (!release && hasWork(await readTab())) release ??= holdLock(USE_LOCK);
   };
 }

@@ -1,8 +1,9 @@
 // Busy tabs: calls, recordings and other work that a reload would destroy. An update of the page waits for their end, and so
-// does a newer tab that wants the socket. All busy tabs share one lock, which the browser releases when a tab closes or crashes.
+// does a newer tab that wants the socket. All busy tabs share one lock.
 
 import { BUSY_LOCK, live } from "../../client/internal.js";
 import { historySettled } from "./layers.js";
+import { countHolders, holdLock } from "./shared-locks.js";
 
 /** Interval in which a reload looks whether all data is stored. */
 const UNSAVED_POLL_MS = 1_000;
@@ -19,7 +20,7 @@ export function beginBusy() {
   });
   tasks.set(tasks.value + 1);
   void ended.then(() => tasks.set(tasks.value - 1));
-  void navigator.locks?.request(BUSY_LOCK, { mode: "shared" }, () => ended);
+  void ended.then(holdLock(BUSY_LOCK));
   return end;
 }
 
@@ -50,6 +51,5 @@ export async function reloadWhenIdle(chat) {
 
 /** Whether this tab or another one is busy. */
 export async function isAnyBusy() {
-  const { held = [] } = (await navigator.locks?.query()) ?? {};
-  return isBusy() || held.some(({ name }) => name === BUSY_LOCK);
+  return (await countHolders(BUSY_LOCK)) > 0 || isBusy();
 }
