@@ -102,7 +102,7 @@ const LAYERS = [
   ["outbox/"],
   ["storage/", "rules/", "dial/"],
   ["model/"],
-  ["live.js"],
+  ["live.js", "network/outage.js"],
   ["network/http.js"],
   ["network/answers.js", "timer-delay.js"],
 ];

@@ -116,7 +116,7 @@ const chat = openChat({
   },
 });
 chat.on("undone", (conv, refusal) =>
-  refusal.reasonCode === "already_sent" ? showKept(conv, refusal) : toastError(refusal),
+  ["already_sent", "not_erased"].includes(refusal.reasonCode ?? "") ? showKept(conv, refusal) : toastError(refusal),
 );
 guideToServer(chat);
 keepStories(chat);

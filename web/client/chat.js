@@ -4,6 +4,7 @@ import * as account from "./account/account.js";
 import { Attention } from "./tabs/attention.js";
 import { createGroup, joinGroup } from "./conversations/groups.js";
 import { Nodes, Refusal, offline } from "./network/http.js";
+import { cancelInOutage, repeatWhileConnected, untilLive } from "./network/outage.js";
 import { Leader } from "./leader/leader-tab.js";
 import { Lifecycle, endOf } from "./account/lifecycle.js";
 import { live, register } from "./live.js";
@@ -85,7 +86,7 @@ export class Client {
     this.options = options;
     this.nodes = new Nodes(options.url);
     this.name = `rookery ${this.nodes.urls[0].replace(/^\w+:\/\//, "")}`;
-    for (const event of ["online", "visibilitychange"]) {
+    for (const event of ["online", "offline", "visibilitychange"]) {
       globalThis.addEventListener?.(
         event,
         () => {
@@ -213,6 +214,7 @@ export class Client {
     this.people.showNicknames();
     this.talks.refresh(convs);
     this.leader?.reloaded();
+    this.emit("reloaded");
   }
 
   /** Tells the other tabs that a write begins. Returns the function that tells them its changes. */
@@ -257,6 +259,7 @@ export class Client {
     if (frame) this.people.handleEvent(frame);
     if (notice.attention) this.attention.handleReport(notice.attention);
     if (notice.opened) this.leader?.catchUp?.opened(notice.opened);
+    if (notice.reconnect) this.reconnect();
     if (notice.story) this.emit("story", notice.story);
     if (notice.delayed) this.emit("delayed", notice.delayed.conv, new Refusal(notice.delayed.fault));
     if (notice.undone) this.emit("undone", notice.undone.conv, new Refusal(notice.undone.fault));
@@ -340,16 +343,27 @@ export class Client {
   /** @template {keyof Calls} C @param {C} call @param {Calls[C]["given"]} given @returns {Promise<Calls[C]["ok"]>} */
   async call(call, given) {
     await this.signedIn;
-    return this.#untilClosed(() => /** @type {Session} */ (this.session).call(call, given));
+    const session = /** @type {Session} */ (this.session);
+    return this.#untilClosed(() => cancelInOutage(this, (cancel) => session.call(call, given, cancel)));
   }
 
   /** @template {keyof Ops} Op @param {Op} op @param {Ops[Op]["d"]} d */
-  ask(op, d) {
-    return this.request(op, d);
+  async ask(op, d) {
+    await untilLive(this);
+    return this.#untilClosed(() => this.requestFromLeader([op, d]));
   }
 
   /**
-   * Sends a request, as soon as any tab has a connection.
+   * Sends a request that is safe to repeat, and for which a user waits. Rejects within seconds without a connection.
+   *
+   * @template {keyof Ops} Op @param {Op} op @param {Ops[Op]["d"]} d @returns {Promise<Ops[Op]["ok"]>}
+   */
+  requestPromptly(op, d) {
+    return this.#untilClosed(() => repeatWhileConnected(this, () => this.requestFromLeader([op, d])));
+  }
+
+  /**
+   * Sends a request, as soon as any tab has a connection. It can wait for a minute, so a user's action needs `requestPromptly`.
    *
    * @template {keyof Ops} Op
    * @param {Op} op

@@ -41,6 +41,7 @@ export {
 } from "./model/row.js";
 export { TIMER, readTimer } from "./model/timer.js";
 export { ProxyWatch } from "./network/answers.js";
+export { untilReachable } from "./network/outage.js";
 export { UNBROKEN_LOG, applyCoverage, coverageOf, coveredBy, holesOf, isNewGap, lastHoleOf } from "./sources/holes.js";
 export { frozenError } from "./storage/freeze.js";
 export { indexedDbStore } from "./storage/indexed-db.js";

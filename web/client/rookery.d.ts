@@ -209,7 +209,8 @@ export interface Chat {
   /**
    * `undone`: an edit, a reaction, a vote, a pin or a setting was refused, and is undone. The tab that has made the change gets a
    * rejected promise instead, unless it was reloaded since. With the `reasonCode` `already_sent`, all tabs learn that a discarded
-   * message had reached a node, and can no longer be erased. It then stands in the conversation again.
+   * message had reached a node, and can no longer be erased. It then stands in the conversation again. With `not_erased`, they
+   * learn the same about an `erase`, whose promise rejects, too.
    */
   on(event: "undone", listener: (conv: Conv, refusal: Refusal) => void): () => void;
   /** `other`: an event unknown to this version, or the refusal of a request that expects no answer. */
@@ -362,7 +363,8 @@ export interface Talk {
   press(message: Message, data: string): Promise<PressAnswer | undefined>;
   /**
    * Erases a message for everyone. Authors can do so within `erase_hours` of `GET /v1/sign-in`, 48 by default. Admins can
-   * erase all messages of their group at any time.
+   * erase all messages of their group at any time. The erasure is stored, and waits for a connection like an edit.
+   * Resolves when a node has erased the message, and rejects with a node's refusal. `Message.erasure` shows both.
    */
   erase(message: Message): Promise<void>;
   /**
@@ -490,6 +492,8 @@ export interface Message extends Readonly<ContentFields> {
   readonly edited: boolean;
   /** Whether the message was deleted for everyone, or has disappeared. */
   readonly erased: boolean;
+  /** State of this device's `Talk.erase`. While it is `waiting`, the message is `erased` only here. `refused` lasts for up to 30 days. */
+  readonly erasure?: "waiting" | "refused";
   /** Time at which the message disappears, by this device's clock. */
   readonly expiresAt?: number;
   /** Mentioned users. */
@@ -821,7 +825,7 @@ export class Refusal extends Error {
 
 /** Cause of a refusal that the library has made itself. Later versions can add causes. */
 export type ReasonCode =
-  | "offline"
+  | "offline" // the action needs a connection, and none has come within seconds
   | "unreachable" // a call has reached no node
   | "proxy_refused" // a proxy refuses the request for its size, or has refused it for a minute: see `proxyStatus`
   | "closed" // by `Chat.close`
@@ -831,6 +835,7 @@ export type ReasonCode =
   | "unsent_messages" // `signOut` would lose messages
   | "unsent_too_long"
   | "already_sent" // a discarded message has arrived, and can no longer be erased
+  | "not_erased" // a node has refused `Talk.erase`
   | "not_fetched" // the message has expired before any device has fetched it
   | "insecure_page"
   | "no_media_service"

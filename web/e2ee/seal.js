@@ -29,6 +29,7 @@ import {
   isEncryptedOnly,
   live,
   messagesOf,
+  untilReachable,
 } from "../client/encryption-port.js";
 import { Backup } from "./backup/backup.js";
 import { BACKUP } from "./backup/keys.js";
@@ -453,6 +454,7 @@ class Encryption {
 
   /** @param {string} device @param {string} digits */
   async approve(device, digits) {
+    await untilReachable(this.#chat);
     const session = await this.#ready();
     await session.device.approve(device, digits, (request) => session.backup.handOver(request));
   }
@@ -504,8 +506,9 @@ class Encryption {
     await (await this.#ready()).spares.dismissNotices();
   }
 
-  /** Returns the session when its device knows its place in the chain. */
+  /** Returns the session when its device knows its place in the chain. For actions that need a node. */
   async #withKeys() {
+    await untilReachable(this.#chat);
     const session = await this.#ready();
     await session.device.ready();
     const { reason, reasonCode } = session.device.state.peek();
@@ -514,6 +517,7 @@ class Encryption {
   }
 
   async beginAnew() {
+    await untilReachable(this.#chat);
     await (await this.#ready()).device.beginAnew();
   }
 
@@ -534,6 +538,7 @@ class Encryption {
 
   /** @param {readonly string[]} members */
   async keylessAmong(members) {
+    await untilReachable(this.#chat);
     const { device, readers } = await this.#ready();
     await device.ready();
     const users = [...new Set([device.user, ...members])];
@@ -542,6 +547,7 @@ class Encryption {
 
   /** @param {readonly string[]} members */
   async groupSize(members) {
+    await untilReachable(this.#chat);
     const { device, readers } = await this.#ready();
     await device.ready();
     return readers.sizeOf([...new Set([device.user, ...members])], OPENED);

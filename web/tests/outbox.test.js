@@ -1,7 +1,7 @@
-// Browser tests of unsent messages: their order and deletion, a proxy's refusals, and a tab that is in the way.
+// Browser tests of unsent messages: their order and deletion, a waiting erasure, a proxy's refusals, and a tab that is in the way.
 
 import { attach, photo } from "./support/attachments.js";
-import { assertAbsent, browserTest, messages, say, talkTo, TICK } from "./support/browser.js";
+import { assertAbsent, browserTest, enterPassword, messages, say, talkTo, TICK } from "./support/browser.js";
 import { becomes } from "./support/eventually.js";
 
 async function sendPhoto(page, color) {
@@ -43,6 +43,45 @@ browserTest(
   },
   { allowed: /status of (502|413)/ },
 );
+
+browserTest("without a connection, a deletion for everyone waits visibly, and leaving is refused", async (visit) => {
+  const [ann, bob] = await Promise.all([visit.plainClient("Ann"), visit.plainClient("Bob")]);
+  const group = await bob.createGroup("Lake", [ann.user]);
+  await group.role(ann.user, "admin");
+  await group.send("Rude words");
+  await ann.talk(group.conv).send("Wrong chat");
+  const page = await (await visit.profile()).newPage();
+  let [isCut, socket] = [false];
+  await page.routeWebSocket(/./, (next) => (isCut ? next.close() : (socket = next).connectToServer()));
+  await page.goto(`${visit.url}/chat/`);
+  await enterPassword(page, ann.user);
+  const row = page.getByRole("link", { name: /Lake/ });
+  await row.click();
+  await page.getByText("2 members").waitFor();
+  await messages(page).getByText("Wrong chat").waitFor();
+  isCut = true;
+  await socket.close({ code: 1001 });
+  for (const text of ["Rude words", "Wrong chat"]) {
+    await messages(page).getByText(text).click({ button: "right" });
+    await page.getByRole("menuitem", { name: "Delete for everyone" }).click();
+    await page.getByRole("button", { name: "Delete", exact: true }).click();
+  }
+  const waiting = messages(page).getByText("Deleting for everyone…");
+  await becomes(() => waiting.count(), 2);
+  await row.click({ button: "right" });
+  await page.getByRole("menuitem", { name: /Leave/ }).click();
+  await page.getByRole("button", { name: "Leave", exact: true }).click();
+  await page.getByText("This needs a connection.").waitFor();
+  await page.reload();
+  await becomes(() => waiting.count(), 2);
+
+  await group.role(ann.user, "member");
+  isCut = false;
+  await page.evaluate(() => dispatchEvent(new Event("online")));
+  await page.getByText("It was too late to delete a message for everyone.").waitFor();
+  await messages(page).filter({ hasText: "Rude words" }).getByText("Not deleted for everyone").waitFor();
+  await messages(page).getByText("You deleted this message").waitFor();
+});
 
 browserTest("a tab says that another one keeps its keys, and sends when that ends", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.encryptedClient("Bob")]);

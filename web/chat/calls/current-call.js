@@ -1,5 +1,6 @@
 // Control of calls: a tab has at most one. Starts and answers calls, and refuses others meanwhile.
 
+import { isUnreachable, untilReachable } from "../../client/internal.js";
 import { beginBusy } from "../ui/busy-tabs.js";
 import { RING_EVERY, RING_FOR } from "./call.js";
 import { fitsIntoCall, GroupCall, PEOPLE_MAX } from "./group-call.js";
@@ -22,7 +23,7 @@ import { t, tNodes } from "../i18n/translation.js";
 import { fullName } from "../ui/names.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
-/** @import { CallRecord } from "../../client/internal.js" */
+/** @import { CallRecord, Client } from "../../client/internal.js" */
 /** @import { CallSignal } from "./call.js" */
 /** @import { CallJournal } from "./journal.js" */
 
@@ -75,6 +76,8 @@ export class CallControl {
     const present = this.#call;
     if (present?.conv === conv) return present.phase === "incoming" ? present.accept() : this.#view?.enlarge();
     if (present) return toast(t("You are in a call."));
+    if (isUnreachable(this.#chat.link.value))
+      return untilReachable(/** @type {Client} */ (this.#chat)).then(() => this.start(conv, video, isQuiet));
     const journal = this.#journal;
     const known = running.value.get(conv);
     if (known) {

@@ -59,14 +59,15 @@ const CAUSES = {
   file_expired: t("This file has expired on the server, and this device has no copy."),
   file_lost: t("This file is no longer on this device."),
   file_too_large: t("This file is larger than the server allows."),
+  not_erased: t("It was too late to delete a message for everyone."),
   not_fetched: t("This message expired before it was delivered."),
 };
 
 /** Returns the text for a refusal. Undefined in English, where its own reason is more exact. @param {unknown} refusal */
 export function refusalText(refusal) {
   const { code, limit, reasonCode } = Object(refusal);
-  // The reason for a file that is too large is written for programmers.
-  if (language === ENGLISH && reasonCode !== "file_too_large") return undefined;
+  // These reasons are written for programmers.
+  if (language === ENGLISH && !["file_too_large", "not_erased"].includes(reasonCode)) return undefined;
   const texts = new Map(Object.entries({ ...TEXTS, ...CAUSES }));
   return texts.get(limit) ?? texts.get(reasonCode) ?? texts.get(code);
 }

@@ -1,6 +1,6 @@
 // Sheets that collect messages of all conversations: the starred ones, and the calls.
 
-import { isDeletion, LATE_FILE, recentCalls, starredMessages } from "../../client/internal.js";
+import { affectsErasure, isDeletion, LATE_FILE, recentCalls, starredMessages } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
@@ -53,7 +53,8 @@ class CollectionSheet extends LiveElement {
     this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {Change[]} */ changes) => {
       const isRelevant =
         changes.some(isDeletion) ||
-        changes.some(({ table, row }) => table === "calls" || row?.erased || KINDS.includes(row?.kind));
+        changes.some(affectsErasure) ||
+        changes.some(({ table, row }) => table === "calls" || KINDS.includes(row?.kind));
       // Changes are announced before their write begins.
       if (isRelevant) queueMicrotask(() => this.#refresh());
     });

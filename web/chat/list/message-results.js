@@ -1,6 +1,6 @@
 // Results of a search in messages, of one conversation or of all. Without a connection, it finds those on this device.
 
-import { hasAll, isDeletion, isEdit, search, wordsOf } from "../../client/internal.js";
+import { affectsErasure, hasAll, isDeletion, isEdit, search, wordsOf } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { preview, searchText } from "../messages/kinds/table.js";
@@ -93,7 +93,10 @@ export class MessageResults {
   /** The results stay while the user is in a chat, so they must lose deleted and edited texts. @param {Change[]} changes */
   #dropChanged(changes) {
     const isPurged = changes.some(isDeletion);
-    const mids = changes.flatMap(({ row }) => (row?.erased ? row.mid : row && isEdit(row) ? row.reply_to : []));
+    const mids = changes.flatMap((change) => {
+      const { row } = change;
+      return affectsErasure(change) ? row.mid : row && isEdit(row) ? row.reply_to : [];
+    });
     if (isPurged || mids.length) this.#older = new OlderMessages(this.#chat, this.#conv);
     for (const mid of mids) this.#outdated.add(mid);
     if (isPurged || mids.some((mid) => this.#hits.has(mid))) this.#restart();

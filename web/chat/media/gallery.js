@@ -1,6 +1,6 @@
 // Gallery of a conversation, as a page of the sheet about a person or group: pictures and videos, files, and links.
 
-import { findMessages, isDeletion, isEdit } from "../../client/internal.js";
+import { affectsErasure, findMessages, isDeletion, isEdit } from "../../client/internal.js";
 import { openActionMenu, uncover } from "../actions/menu.js";
 import { claimsPdf } from "../actions/pdf-viewer.js";
 import { viewOrSaveFile } from "../actions/saved-files.js";
@@ -135,7 +135,7 @@ class Gallery extends LiveElement {
     this.#open(this.#view);
     this.watch(talk.messages, () => this.#show());
     const isOutdating = (/** @type {Change} */ change) =>
-      change.row?.conv === talk.conv && (isDeletion(change) || change.row.erased || isEdit(change.row));
+      change.row?.conv === talk.conv && (isDeletion(change) || affectsErasure(change) || isEdit(change.row));
     this.onDisconnect(
       /** @type {Client} */ (chat).on("changed", (changes) => this.#follow(changes.filter(isOutdating))),
     );

@@ -1,6 +1,6 @@
 // Player for recordings: one of the page plays at a time, and the next one follows.
 
-import { isDeletion, mediaEvent } from "../../client/internal.js";
+import { affectsErasure, isDeletion, mediaEvent } from "../../client/internal.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { takeSound } from "../ui/sound-owner.js";
 import { toast, toastError } from "../ui/toast.js";
@@ -127,7 +127,7 @@ class Player extends EventTarget {
     this.#unwatch = /** @type {import("../../client/internal.js").Client} */ (chat).on(
       "changed",
       async (/** @type {import("../../client/internal.js").Change[]} */ changes) => {
-        if (!mid || !changes.some((change) => isDeletion(change) || change.row?.erased)) return;
+        if (!mid || !changes.some((change) => isDeletion(change) || affectsErasure(change))) return;
         // A stored message is found without a connection.
         const found = await talk.find(mid).catch(() => undefined);
         if ((!found || found.erased) && this.isAt(message)) this.stop();

@@ -34,7 +34,7 @@ export async function confirmDeleteMessages(talk, messages, album = []) {
   });
 }
 
-/** Deletes for everyone. Rejects with the first refusal, after it has tried the other messages. @type {typeof confirmDeleteMessages} */
+/** Deletes for everyone. Waits for no connection. @type {typeof confirmDeleteMessages} */
 export async function confirmEraseMessages(talk, messages, album = []) {
   const count = messages.length;
   const chosen = await askWhich(messages, album, {
@@ -49,15 +49,8 @@ export async function confirmEraseMessages(talk, messages, album = []) {
         ? t("They are deleted on all devices. The others see that messages were deleted.")
         : t("It is deleted on all devices. The others see that a message was deleted."),
   });
-  /** @type {unknown[]} */
-  const refusals = [];
-  for (const message of chosen ?? [])
-    await talk.erase(message).catch((refusal) => {
-      // Without a connection, each message would wait in vain.
-      if (refusal.retry) throw refusal;
-      refusals.push(refusal);
-    });
-  if (refusals.length) throw refusals[0];
+  // A message shows that its erasure waits, and the event `undone` reports a refusal.
+  void Promise.allSettled((chosen ?? []).map((message) => talk.erase(message)));
   return !!chosen;
 }
 

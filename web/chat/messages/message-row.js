@@ -249,6 +249,8 @@ export class MessageRow extends HTMLElement {
       this.#addReactions(each, context);
       if (each.state === "refused") this.append(this.#refusal(each, context));
     }
+    if (all.some(({ erasure }) => erasure === "refused"))
+      this.append(el("div", { class: "refusal", text: t("Not deleted for everyone: it was too late.") }));
   }
 
   #foldedLine() {
@@ -294,6 +296,8 @@ export class MessageRow extends HTMLElement {
   #content(message, context, timed) {
     const { me, nameOf, request } = context;
     const meta = metaNode(message, timed);
+    if (message.erasure === "waiting")
+      return el("div", { class: "text erased" }, icon("clock"), t("Deleting for everyone…"), meta);
     if (message.erased) {
       const text = message.from === me ? t("You deleted this message") : t("This message was deleted");
       return el("div", { class: "text erased" }, icon("block"), text, meta);

@@ -7,7 +7,7 @@ import { el, emit } from "../ui/element.js";
 import { openMenu } from "../ui/menu.js";
 import { duration } from "./duration.js";
 import { ask } from "../ui/sheet.js";
-import { toast, toastError } from "../ui/toast.js";
+import { confirmQueued, toast, toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conversation} Conversation */
@@ -35,7 +35,7 @@ export function openTalkMenu(chat, conv, at, before = []) {
   const conversation = chat.conversations.value.find((each) => each.conv === conv);
   const { pinned = false, archived = false } = conversation ?? {};
   const set = (/** @type {Parameters<typeof talk.set>[0]} */ state, /** @type {string} */ done) =>
-    void talk.set(state).then(() => toast(done), toastError);
+    confirmQueued(chat, talk.set(state), () => toast(done));
   const muted = isMuted(chat, conv);
   openMenu(at, [
     ...before,
@@ -55,13 +55,11 @@ export function openTalkMenu(chat, conv, at, before = []) {
       label: archived ? t("Unarchive") : t("Archive", {}, "verb"),
       icon: "archive",
       run: () =>
-        void talk.set({ archived: !archived }).then(
-          () =>
-            toast(archived ? t("Unarchived") : t("Archived"), {
-              label: t("Undo"),
-              run: () => void talk.set({ archived }).catch(toastError),
-            }),
-          toastError,
+        confirmQueued(chat, talk.set({ archived: !archived }), () =>
+          toast(archived ? t("Unarchived") : t("Archived"), {
+            label: t("Undo"),
+            run: () => void talk.set({ archived }).catch(toastError),
+          }),
         ),
     },
     { label: t("Export chat"), icon: "export", run: () => emit(document.body, "open-sheet", { name: "export", conv }) },
@@ -122,10 +120,7 @@ export function openListMenu(at) {
 export function changeMuting(chat, conv, at, chosen) {
   /** @type {(mutedUntil: number, done: string, mutedExcept?: MuteException) => void} */
   const set = (mutedUntil, done, mutedExcept) =>
-    void chat
-      .talk(conv)
-      .set({ mutedUntil, mutedExcept })
-      .then(() => toast(done), toastError);
+    confirmQueued(chat, chat.talk(conv).set({ mutedUntil, mutedExcept }), () => toast(done));
   if (isMuted(chat, conv)) return set(0, t("Unmuted"));
   const except = chosen ?? "mentions";
   /** @type {(label: string, choice: MuteException) => Entry | false} */

@@ -119,14 +119,22 @@ export async function sendStory(chat, content) {
   return cids.size;
 }
 
-/** Deletes an own story on all devices. @param {Chat} chat @param {OwnStory} story */
+/** Deletes an own story on all devices. Resolves with false after a refusal, which the event `undone` reports. @param {Chat} chat @param {OwnStory} story */
 export async function deleteStory(chat, story) {
-  for (const copy of story) {
+  // All deletions are stored before any waits for a connection.
+  const deletions = story.map((copy) => {
     const talk = chat.talk(copy.conv);
-    if (copy.mid) await talk.erase(/** @type {Message} */ (/** @type {unknown} */ (copy)));
-    else await talk.discard(/** @type {Message} */ ({ key: /** @type {{ key?: string }} */ (copy).key ?? copy.cid }));
-  }
+    if (copy.mid) return talk.erase(/** @type {Message} */ (/** @type {unknown} */ (copy)));
+    return talk.discard(/** @type {Message} */ ({ key: /** @type {{ key?: string }} */ (copy).key ?? copy.cid }));
+  });
+  return (await Promise.allSettled(deletions)).every(({ status }) => status === "fulfilled");
 }
+
+/** Whether the deletion of an own story waits for a node. @param {Chat} chat @param {OwnStory} story */
+export const isBeingDeleted = (chat, story) =>
+  story.some(
+    ({ conv, mid, from, at }) => inner(chat).talk(conv).project({ conv, mid, from, at, seq: 0 }).erasure === "waiting",
+  );
 
 // Stories of others
 

@@ -7,6 +7,7 @@ import { icon } from "../ui/icon.js";
 import { reasonOf } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 import { fullName, plainName } from "../ui/names.js";
+import { isBeingDeleted } from "./actions.js";
 
 /** @typedef {import("./inbox.js").Story & { refusal?: object }} Copy */
 
@@ -24,6 +25,7 @@ export function readersPanel(chat, copies, changed, isOpen = false) {
     })
     .sort((a, b) => b.seen - a.seen);
   const count = readers.filter(({ seen }) => seen).length;
+  const isWaiting = isBeingDeleted(chat, copies);
   const list = el(
     "ul",
     { class: "list", "aria-label": t("People who get this story"), tabIndex: 0 },
@@ -57,8 +59,8 @@ export function readersPanel(chat, copies, changed, isOpen = false) {
           changed(open);
         },
       },
-      icon("eye"),
-      t("Seen by {count} of {total}", { count, total: copies.length }),
+      icon(isWaiting ? "clock" : "eye"),
+      isWaiting ? t("Deleting for everyone…") : t("Seen by {count} of {total}", { count, total: copies.length }),
     ),
     list,
   );

@@ -16,7 +16,7 @@ import { readersPanel } from "./readers.js";
 import { isDeletable } from "./rules.js";
 import { StoryStage } from "./stage.js";
 import { loadStyle } from "./style-loader.js";
-import { toast, toastError } from "../ui/toast.js";
+import { confirmQueued, toast } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 import { fullName, plainName } from "../ui/names.js";
 
@@ -357,10 +357,10 @@ class Viewer {
               label: isMuted ? t("Unmute stories") : t("Mute stories"),
               icon: isMuted ? "bell" : "bell-off",
               run: () =>
-                void mute(chat, user, !isMuted).then(() => {
+                confirmQueued(chat, mute(chat, user, !isMuted), () => {
                   toast(isMuted ? t("Stories are unmuted") : t("Stories are muted. They move to the end of the list."));
                   this.#dialog.close();
-                }, toastError),
+                }),
             },
           ],
     );
@@ -377,7 +377,8 @@ class Viewer {
     });
     if (!answered) return this.#dialog.open && this.#hold(false);
     this.#dialog.close();
-    await deleteStory(this.#chat, copies).then(() => toast(t("Story deleted")), toastError);
+    toast(t("Deleting for everyone…"));
+    if (await deleteStory(this.#chat, copies)) toast(t("Story deleted"));
   }
 
   /** @param {string} name @param {string} label @param {(at: Element) => void} run @param {string} [more] */

@@ -45,6 +45,17 @@ export function toast(text, action) {
   );
 }
 
+/**
+ * Confirms a change that waits in the outbox: when a node has accepted it, or at once without a connection.
+ *
+ * @param {import("../../client/rookery.js").Chat} chat @param {Promise<unknown>} change @param {() => void} confirm
+ */
+export function confirmQueued(chat, change, confirm) {
+  const isLive = chat.link.value.state === "live";
+  if (!isLive) confirm();
+  change.then(() => isLive && confirm(), toastError);
+}
+
 /** Copies a text, and says so. @param {string} text @param {string} [done] @param {string} [failure] Notice if the browser refuses. */
 export async function copy(text, done = t("Copied"), failure = t("The browser does not allow copying here.")) {
   await navigator.clipboard.writeText(text).then(

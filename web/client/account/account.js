@@ -11,7 +11,7 @@ import { dayOfDevice } from "../model/device-name.js";
  * Part of the chat that this module uses.
  *
  * @typedef {Pick<Client, "call" | "data" | "emit" | "lead" | "link" | "me" | "options" | "reconnect"
- *   | "requestWithRetry" | "revoked" | "signedIn" | "signedOut" | "tables" | "tabs" | "user">} Host
+ *   | "requestPromptly" | "requestWithRetry" | "revoked" | "signedIn" | "signedOut" | "tables" | "tabs" | "user">} Host
  */
 
 /** @param {Host} chat */
@@ -69,7 +69,7 @@ export async function changePassword(chat, old, next) {
 
 /** @param {Host} chat @param {Partial<Profile>} [changes] @returns {Promise<Profile>} */
 export async function updateProfile(chat, changes) {
-  const present = await chat.requestWithRetry("profile", { ...changes });
+  const present = await chat.requestPromptly("profile", { ...changes });
   await chat.data.commit([{ table: "people", key: chat.user, row: { ...present, at: Date.now() } }]);
   return present;
 }

@@ -1,6 +1,7 @@
 // Deletion actions: delete a message, clear a conversation or delete it, for the user alone.
 
 import { Refusal, offline } from "../network/http.js";
+import { isInterrupted } from "../network/outage.js";
 import { loadFiles } from "../media/loaders.js";
 import { discard, setState } from "./message-actions.js";
 import { contentFieldsIn } from "../model/content-fields.js";
@@ -67,9 +68,10 @@ export async function clear(talk, remove) {
   await chat.signedIn;
   const { data } = chat;
   // A new device shows its list shortly before it has a position.
-  for await (const { state } of chat.link) {
-    if (data !== chat.data || state === "closed") throw offline();
-    if (data.position || state === "live") break;
+  for await (const link of chat.link) {
+    if (data !== chat.data || link.state === "closed") throw offline();
+    if (data.position || link.state === "live") break;
+    if (isInterrupted(link)) throw offline();
   }
   const { epoch = "", n: position = 0 } = data.position ?? {};
   const { last, received: seq } = talk.summary;

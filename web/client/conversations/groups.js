@@ -15,7 +15,7 @@ import { Talk } from "./talk.js";
 /**
  * Part of the chat that this module uses.
  *
- * @typedef {Pick<Client, "data" | "options" | "ready" | "requestWithRetry" | "tables" | "talk" | "user">} Host
+ * @typedef {Pick<Client, "data" | "options" | "ready" | "requestPromptly" | "requestWithRetry" | "tables" | "talk" | "user">} Host
  */
 
 /** @implements {rookery.GroupTalk} */
@@ -80,7 +80,7 @@ export class GroupTalk extends Talk {
     let next = chat.tables.people.get(conv);
     if (next) this.#show(next);
     try {
-      next = await requestAbout(this, "group.info", {});
+      next = await chat.requestWithRetry("group.info", { group: conv });
       const me = next.members.find((/** @type {{ user: string }} */ { user }) => user === chat.user);
       next = { ...next, myRole: me?.role ?? "gone" };
     } catch (error) {
@@ -138,7 +138,7 @@ export async function createGroup(chat, title, members) {
 
 /** @param {Host} chat @param {string} secret @returns {Promise<GroupTalk>} */
 export async function joinGroup(chat, secret) {
-  const { group } = await chat.requestWithRetry("group.join", { secret });
+  const { group } = await chat.requestPromptly("group.join", { secret });
   return chat.talk(`g:${group}`);
 }
 
@@ -149,7 +149,7 @@ function rejectWithUser(users) {
   };
 }
 
-/** Sends a request about a group. @param {GroupTalk} talk @param {keyof Ops} op @param {object} d @returns {Promise<any>} */
+/** Sends a change of a group. @param {GroupTalk} talk @param {keyof Ops} op @param {object} d @returns {Promise<any>} */
 function requestAbout({ chat, conv }, op, d) {
-  return chat.requestWithRetry(op, /** @type {any} */ ({ group: conv, ...d }));
+  return chat.requestPromptly(op, /** @type {any} */ ({ group: conv, ...d }));
 }

@@ -4,6 +4,7 @@ import { Refusal } from "../network/http.js";
 import { CLOSE_POLL, VOTE } from "../model/poll.js";
 import { isNoAdmin } from "../model/roles.js";
 import { changedStars } from "../model/settings.js";
+import * as erasures from "../outbox/erasures.js";
 import { findRow, retry } from "../outbox/rows.js";
 import * as withdrawals from "../outbox/withdrawals.js";
 
@@ -59,8 +60,10 @@ export async function closePoll(talk, { mid, from, poll }) {
 export const pin = (talk, message, on) => annotate(talk, message, ".pin", on ? "📌" : "");
 
 /** @param {Talk} talk @param {Message} message */
-export async function erase({ chat, conv }, { mid = "" }) {
-  await chat.requestWithRetry("erase", { conv, mid });
+export async function erase({ chat, conv }, { mid }) {
+  if (!mid) throw new Refusal({ code: "bad_request", message: "the message is not sent yet: use `discard`" });
+  await chat.signedIn;
+  await erasures.erase(chat, conv, mid);
 }
 
 /** @param {Talk} talk @param {Message} message @param {boolean} on */

@@ -33,7 +33,7 @@ import { PAGE } from "../views/timeline.js";
  * Part of the chat that this module uses.
  *
  * @typedef {Pick<Client, "call" | "data" | "emit" | "failure" | "history" | "leader" | "link" | "list"
- *   | "messages" | "name" | "nodes" | "notify" | "on" | "options" | "ready" | "requestFromLeader" | "requestWithRetry"
+ *   | "messages" | "name" | "nodes" | "notify" | "on" | "options" | "ready" | "requestFromLeader" | "requestPromptly" | "requestWithRetry"
  *   | "requests" | "send" | "share" | "signedIn" | "storageState" | "tables" | "tabs" | "talk" | "talks" | "user">} Host
  */
 
@@ -277,7 +277,7 @@ export class Talk {
 
   /** @param {Message} message */
   erase(message) {
-    return actions.erase(this, message);
+    return this.#queued(() => actions.erase(this, message));
   }
 
   /** @param {Message} message */

@@ -18,7 +18,7 @@ import { exceptionOf, isQuiet } from "../views/conversation-list.js";
  *
  * @typedef {Pick<Client, "call" | "conversations" | "data" | "emit" | "failure" | "history" | "leader"
  *   | "link" | "list" | "messages" | "name" | "nodes" | "notify" | "on" | "options" | "people" | "ready"
- *   | "requestFromLeader" | "requestWithRetry" | "requests" | "send" | "share" | "signedIn" | "storageState"
+ *   | "requestFromLeader" | "requestPromptly" | "requestWithRetry" | "requests" | "send" | "share" | "signedIn" | "storageState"
  *   | "tables" | "tabs" | "talk" | "talks" | "user">} Host
  */
 

@@ -252,7 +252,8 @@ export class Leader {
     // A timer that is late means that the browser has frozen this tab.
     if (op === "delay") return wire?.delay ?? 0;
     if (op === "withdrawn") return this.dispatcher.confirmWithdrawal(d.cid);
-    if (!wire) throw offline();
+    // The rules would keep a single attempt until the next connection, however late.
+    if (!wire || (!isRepeatable && !wire.rules.isLive)) throw offline();
     return wire.request(op, d, isRepeatable);
   }
 

@@ -21,7 +21,7 @@ import {
   sharedBy,
 } from "./row.js";
 import { timerIn } from "./timer.js";
-import { covers } from "./withdrawal.js";
+import { covers, erasureOf } from "./withdrawal.js";
 
 /** @import { Message } from "../rookery.js" */
 /** @import { Range } from "./ranges.js" */
@@ -134,7 +134,9 @@ export function project(row, relations, context) {
   const expiresAt = ttl_s && !change ? start + ttl_s * 1_000 : undefined;
   // A message that has turned up after its deletion is about to be erased.
   const isWithdrawn = from === context.me && !!context.withdrawals?.some((withdrawal) => covers(withdrawal, row));
-  const erased = !!row.erased || isWithdrawn || (expiresAt ?? Infinity) <= Date.now();
+  const isGone = !!row.erased || isWithdrawn || (expiresAt ?? Infinity) <= Date.now();
+  const erasure = isGone || change ? undefined : erasureOf(context.withdrawals ?? [], row);
+  const erased = isGone || (!!erasure && !erasure.refusal);
   /** @type {Partial<Row>} */
   const content = erased ? { kind: row.kind } : latestVersion(row, relations);
   const { kind = "", body = "", client, reply_to: replyTo, edited } = content;
@@ -166,6 +168,8 @@ export function project(row, relations, context) {
     ),
     edited: !!edited,
     erased,
+    ...(erasure && !erasure.settledAt && { erasure: "waiting" }),
+    ...(erasure?.refusal && { erasure: "refused" }),
     mentions: clientFieldsOf(content).mentions ?? [],
     ...contentFieldsIn(content),
     ...(!erased && isUnreadable(row) && { unreadable: true }),

@@ -227,9 +227,9 @@ export class Session {
     return token;
   }
 
-  /** Makes a call with the token. @template {keyof Calls} C @param {C} call @param {Calls[C]["given"]} given */
-  async call(call, given) {
-    const send = (/** @type {string} */ token) => this.nodes.call(call, given, token);
+  /** Makes a call with the token. @template {keyof Calls} C @param {C} call @param {Calls[C]["given"]} given @param {AbortSignal} [cancel] */
+  async call(call, given, cancel) {
+    const send = (/** @type {string} */ token) => this.nodes.call(call, given, token, { cancel });
     if (this.freshToken) return send(this.freshToken);
     return NOT_WITH_NEW_TOKEN.test(call) ? send(await this.get("start")) : this.withToken(send);
   }

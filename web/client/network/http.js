@@ -153,10 +153,11 @@ export class Nodes {
    * @param {C} call
    * @param {Calls[C]["given"]} given
    * @param {string} [token]
-   * @param {Pick<RequestInit, "keepalive" | "signal">} [options]
+   * @param {Pick<RequestInit, "keepalive" | "signal"> & { cancel?: AbortSignal }} [options] Both signals end the call. With
+   *   `signal`, it stays at a node that the client leaves.
    * @returns {Promise<Calls[C]["ok"]>}
    */
-  async call(call, given, token, options) {
+  async call(call, given, token, { cancel, ...options } = {}) {
     const [method, template] = call.split(" ");
     /** @type {Record<string, any>} */
     const rest = JSON.parse(JSON.stringify(given));
@@ -180,13 +181,14 @@ export class Nodes {
       const url = this.urls[turn++ % this.urls.length];
       /** @type {Fault} */
       let fault;
-      const left = options?.signal ?? this.signalOf(url);
+      const left = options.signal ?? this.signalOf(url);
       const end = new AbortController();
       const abort = () => end.abort();
       const timer = setTimeout(abort, /sso.(start|code)/.test(path) ? SIGN_ON_TIMEOUT : TIMEOUT);
-      left.addEventListener("abort", abort);
+      const signals = cancel ? [left, cancel] : [left];
+      for (const signal of signals) signal.addEventListener("abort", abort);
       try {
-        left.throwIfAborted();
+        for (const signal of signals) signal.throwIfAborted();
         const response = await fetch(url + path, { ...options, method, headers, body, signal: end.signal });
         const found = await judgeAnswer(response, expected);
         const isJson = /json(;|$)/.test(response.headers.get("content-type") ?? "");
@@ -198,9 +200,9 @@ export class Nodes {
         fault = { code: "unavailable", reasonCode: "unreachable", message, retry: true };
       } finally {
         clearTimeout(timer);
-        left.removeEventListener("abort", abort);
+        for (const signal of signals) signal.removeEventListener("abort", abort);
       }
-      if (options?.signal?.aborted) throw new Refusal(fault);
+      if (options.signal?.aborted || cancel?.aborted) throw new Refusal(fault);
       const wait = fault.retry_after_ms ?? 100 * attempt;
       if (!isSafe || !fault.retry || attempt > this.urls.length + 2 || wait > 5_000) throw new Refusal(fault);
       await new Promise((resolve) => setTimeout(resolve, timerDelay(wait)));

@@ -1,15 +1,18 @@
-// Eraser: erases withdrawn messages for everyone when they turn up, and then forgets them. Runs in the tab with the socket.
+// Eraser: erases withdrawn messages for everyone as soon as their id is known, and then forgets them. Runs in the tab with the socket.
 
 import { timeOf } from "../model/row.js";
-import { covers, isWithdrawalChange, withdrawalsIn } from "../model/withdrawal.js";
+import { covers, erasureCid, isWithdrawalChange, withdrawalsIn } from "../model/withdrawal.js";
 import { endOf, recordOf, withdrawalOf } from "./withdrawals.js";
 
 /** @import { Withdrawal } from "../model/withdrawal.js" */
+/** @import { Fault } from "../network/http.js" */
 /** @import { Change } from "../storage/data.js" */
 /** @import { TabHost } from "./host.js" */
 
 /** Time for which a settled record stays, for a frame that is still on its way. All times are in milliseconds. */
 const KEPT_FOR = 3_600_000;
+/** The same for a refused erasure, whose message shows the refusal meanwhile. */
+const REFUSAL_KEPT_FOR = 30 * 86_400_000;
 /** Largest error in the time of writing that the search allows for. */
 const CLOCK_ERROR = 86_400_000;
 /** Pause after a failure that may pass. */
@@ -33,6 +36,8 @@ export class Eraser {
   #found = new Map();
   #isPlanned = false;
   #turn = Promise.resolve();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #retryTimer;
 
   /** @param {TabHost} chat @param {() => boolean} isLive Whether all events are stored. @param {AbortSignal} signal */
   constructor(chat, isLive, signal) {
@@ -40,6 +45,7 @@ export class Eraser {
     this.#data = chat.data;
     this.#isLive = () => isLive() && !signal.aborted;
     this.#signal = signal;
+    signal.addEventListener("abort", () => clearTimeout(this.#retryTimer));
   }
 
   /** Follows the writes of all tabs. @param {Change[]} changes */
@@ -56,14 +62,21 @@ export class Eraser {
       for (const cid of this.#found.keys()) if (!withdrawalOf(this.#data, cid)) this.#found.delete(cid);
       try {
         for (const { cid } of withdrawalsIn(this.#data)) await this.#search(cid);
-        for (const { cid } of withdrawalsIn(this.#data)) if (this.#isLive()) await this.#settle(cid);
       } catch (error) {
-        if (!this.#isLive()) return;
-        if (!Object(error).retry) console.warn("rookery: cannot erase a deleted message:", error);
-        const timer = setTimeout(() => this.run(), RETRY_AFTER);
-        this.#signal.addEventListener("abort", () => clearTimeout(timer));
+        this.#retry(error);
       }
+      // A conversation whose node is unavailable must not keep the others waiting for good.
+      for (const { cid } of withdrawalsIn(this.#data))
+        if (this.#isLive()) await this.#settle(cid).catch((error) => this.#retry(error));
     });
+  }
+
+  /** The next connection tries again in any case. @param {unknown} error */
+  #retry(error) {
+    if (!this.#isLive()) return;
+    if (!Object(error).retry) console.warn("rookery: cannot erase a deleted message:", error);
+    clearTimeout(this.#retryTimer);
+    this.#retryTimer = setTimeout(() => this.run(), RETRY_AFTER);
   }
 
   /** @param {string} cid @param {string} mid */
@@ -78,19 +91,31 @@ export class Eraser {
   async #settle(cid) {
     const withdrawal = withdrawalOf(this.#data, cid);
     if (!withdrawal || !(withdrawal.mid || withdrawal.settledAt || this.#searched.get(cid))) return;
-    const { conv, mid, settledAt } = withdrawal;
-    if (settledAt) return void (Date.now() > settledAt + KEPT_FOR && this.#end(withdrawal));
+    const { conv, mid, settledAt, refusal } = withdrawal;
+    const keptFor = refusal ? REFUSAL_KEPT_FOR : KEPT_FOR;
+    if (settledAt) return void (Date.now() > settledAt + keptFor && this.#end(withdrawal));
     try {
       if (mid) await this.#chat.requestWithRetry("erase", { conv, mid });
     } catch (error) {
-      const { code, retry } = Object(error);
+      const { code, message, retry } = Object(error);
       if (retry || !this.#isLive()) throw error;
+      if (cid === erasureCid(withdrawal)) return this.#refuse(withdrawal, { code, message, reasonCode: "not_erased" });
       if (code !== "not_found") {
         this.#end(withdrawal);
         return this.#chat.share({ undone: { conv, fault: { code, ...TOO_LATE } } });
       }
     }
     this.#write(recordOf({ ...withdrawal, settledAt: Date.now() }));
+  }
+
+  /** Settles the erasure of a sent message that a node has refused. @param {Withdrawal} withdrawal @param {Fault} refusal */
+  async #refuse(withdrawal, refusal) {
+    const { conv, mid = "" } = withdrawal;
+    // The message can have disappeared meanwhile, or the answer to an earlier attempt was lost.
+    const isGone = (await this.#chat.messages.find(conv, mid))?.erased;
+    if (this.#signal.aborted) return;
+    this.#write(recordOf({ ...withdrawal, settledAt: Date.now(), ...(!isGone && { refusal }) }));
+    if (!isGone) this.#chat.share({ undone: { conv, fault: refusal } });
   }
 
   /** A tab can have stored the message before it knew of the withdrawal. @param {string} cid */

@@ -160,7 +160,10 @@ export class People {
     else if (ev === "profile") this.#followProfile(d);
     else if (ev === "changed") {
       if (d.what === "blocked" || d.what === "settings") this.#chat.privacyState.refresh();
-      if (d.what === "profile") this.#chat.profile();
+      if (d.what === "profile")
+        this.#chat.profile().catch(() => {
+          // `load` renews a profile that is too old.
+        });
     } else this.#chat.emit("other", frame);
   }
 }

@@ -2,9 +2,9 @@
 
 import { live } from "../live.js";
 
-/** @import { Settings } from "../rookery.js" */
+/** @import { Ops, Settings } from "../rookery.js" */
 /** @import { Client } from "../chat.js" */
-/** Part of the chat that this module uses. @typedef {Pick<Client, "data" | "leader" | "requestWithRetry">} Host */
+/** Part of the chat that this module uses. @typedef {Pick<Client, "data" | "leader" | "requestPromptly" | "requestWithRetry">} Host */
 
 /** @type {Settings} */
 const DEFAULTS = { lastSeen: "everyone", groupAdd: "everyone", readReceipts: true };
@@ -42,7 +42,7 @@ export class Privacy {
 
   /** Resolves when the stored copy has the changes that other devices have made before this connection. */
   load() {
-    return (this.#loading ??= Promise.all([this.update(), this.#loadBlocked()]).catch((error) => {
+    return (this.#loading ??= Promise.all([this.#loadSettings(), this.#loadBlocked()]).catch((error) => {
       this.#loading = undefined;
       throw error;
     }));
@@ -51,7 +51,15 @@ export class Privacy {
   /** @param {Partial<Settings>} [changes] @returns {Promise<Settings>} */
   async update({ lastSeen, groupAdd, readReceipts } = {}) {
     const d = { last_seen: lastSeen, group_add: groupAdd, read_receipts: readReceipts };
-    const ok = await this.#chat.requestWithRetry("settings", d);
+    return this.#storeSettings(await this.#chat.requestPromptly("settings", d));
+  }
+
+  async #loadSettings() {
+    this.#storeSettings(await this.#chat.requestWithRetry("settings", {}));
+  }
+
+  /** @param {Ops["settings"]["ok"]} ok @returns {Settings} */
+  #storeSettings(ok) {
     const settings = {
       lastSeen: ok.last_seen,
       groupAdd: ok.group_add ?? DEFAULTS.groupAdd,
@@ -63,7 +71,7 @@ export class Privacy {
 
   /** @param {string} user */
   async block(user, on = true) {
-    await this.#chat.requestWithRetry(on ? "block" : "unblock", { user });
+    await this.#chat.requestPromptly(on ? "block" : "unblock", { user });
     await this.#loadBlocked().catch(() => {
       // The block holds, and the next connection loads the list.
     });

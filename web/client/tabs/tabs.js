@@ -20,7 +20,7 @@ import { timerDelay } from "../timer-delay.js";
  * Notice or request to the other tabs of the same user. All values can be cloned. `writing` announces a write, and `written`
  * comes with its `changes`. `fault` is the reason for `isEnd`. `link` comes with the `version` of the tab that has the socket.
  *
- * @typedef {{ writing?: number, written?: number, changes?: Change[], frame?: Frame, link?: any, version?: string, isNew?: boolean, isEnd?: boolean, claim?: boolean,
+ * @typedef {{ writing?: number, written?: number, changes?: Change[], frame?: Frame, link?: any, version?: string, isNew?: boolean, isEnd?: boolean, claim?: boolean, reconnect?: boolean,
  *   delayed?: ConvFault, undone?: ConvFault, story?: object, nodes?: { urls: string[], silent: string[] },
  *   attention?: import("./attention.js").TabReport, fault?: import("../network/http.js").Fault,
  *   opened?: import("../rookery.js").Conv, storage?: { failure?: import("../storage/write-queue.js").Failure }, ask?: number,

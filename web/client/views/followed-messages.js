@@ -1,6 +1,7 @@
 // Followed messages: single messages that a screen shows apart from the timeline, such as a quote or a selection.
 
 import { isSilent, timeOf } from "../model/row.js";
+import { affectsErasure } from "../model/withdrawal.js";
 import { timerDelay } from "../timer-delay.js";
 
 /** @import { Conv, Message } from "../rookery.js" */
@@ -43,8 +44,9 @@ export class FollowedMessages {
     const isSetting = changes.some(
       ({ key, row }) => key === "blocked" || key === "clockAhead" || row?.kind === ".state",
     );
+    const erased = changes.filter(affectsErasure).map(({ row }) => row.mid);
     for (const follower of this.#followers) {
-      const isTouched = touched?.isWhole || touched?.times.has(timeOf(follower.mid));
+      const isTouched = touched?.isWhole || touched?.times.has(timeOf(follower.mid)) || erased.includes(follower.mid);
       // The write can be a deletion.
       if (isTouched) follower.last = undefined;
       if (isTouched || isSetting || changes.some(({ row }) => row?.reply_to === follower.mid && isSilent(row)))

@@ -2,6 +2,7 @@
 
 import { live } from "../live.js";
 import { PIN, isBefore, isBlocked, isSilent, isUnencrypted, timeOf } from "../model/row.js";
+import { affectsErasure } from "../model/withdrawal.js";
 import { timerDelay } from "../timer-delay.js";
 
 /** @import { Conv, Link, Live, Message, Pin } from "../rookery.js" */
@@ -39,8 +40,12 @@ export class Pins {
     const { conv } = this.#talk;
     const isAll = touched?.isWhole || changes.some(({ key }) => key === "blocked" || key === "clockAhead");
     const outbox = changes.filter(({ table }) => table === "outbox");
+    const erased = changes.filter(affectsErasure).map(({ row }) => row.mid);
     const isTouched = (/** @type {string} */ mid) =>
-      isAll || touched?.times.has(timeOf(mid)) || outbox.some(({ row }) => row?.reply_to === mid);
+      isAll ||
+      touched?.times.has(timeOf(mid)) ||
+      erased.includes(mid) ||
+      outbox.some(({ row }) => row?.reply_to === mid);
     const outdated = [...this.#found.keys()].filter(isTouched);
     for (const mid of outdated) this.#found.delete(mid);
     const isSetting = changes.some(({ table, key }) => key === conv && table === "requests");

@@ -4,7 +4,7 @@
 // device: adding a member under the user's own setting, or agreeing to an offer. `newcomers.js` stores it, and `settings.js`
 // the setting. `sender.js` and `receiver.js` transfer the messages that `rules.js` allows, through `channel.js`.
 
-import { Refusal, messagesOf } from "../../client/encryption-port.js";
+import { Refusal, messagesOf, untilReachable } from "../../client/encryption-port.js";
 import { hasBeenWriter } from "../bot-chains.js";
 import { usersOf } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
@@ -88,6 +88,7 @@ export class GroupHistory {
       throw new Refusal({ code: "bad_request", message: "the history setting needs a group, and true or false" });
     // A node that refuses the change must not keep this device sending.
     if (!on) await this.#withdrawConsent(conv);
+    await untilReachable(this.#chat);
     if ((await this.#channel.roleOf(conv, user)) !== "admin")
       throw new Refusal({ code: "forbidden", message: "only admins can change the history setting of a group" });
     const at = Math.max(Math.round(this.#directory.clock.now()), ((await this.#settings.get(conv))?.at ?? 0) + 1);

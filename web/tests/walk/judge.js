@@ -196,7 +196,7 @@ export class Judge {
     const fault = (kind, ...details) => this.#fault(kind, device, row.conv, ...details);
     if (row.erased)
       return message.erased || fault("erased message shown", textOf(message), this.#isErasureDue(device, row.mid));
-    if (message.erased) return this.#checkErased(device, row);
+    if (message.erased) return this.#checkErased(device, row, message);
     const demand = (kind, part, isShown) => {
       const source = !isShown(message) && this.#sourceOf(device, row, part, isShown);
       if (source) fault(kind, `${lineOf(message)} lacks ${textOf(part.content)}, although ${source}`);
@@ -214,14 +214,15 @@ export class Judge {
   }
 
   /** Checks a message that is erased on the screen, but not in the log. */
-  #checkErased(device, row) {
+  #checkErased(device, row, { erasure }) {
     const model = this.#model;
     const { conv, from, ttl_s, content } = row;
     // The clock of the devices is ahead of the node's.
     if (this.#excuse("early disappearance", ttl_s === 5)) return;
     // A discarded message looks erased to its author before the node erases it. Clearing a chat discards its refused messages.
     const isDiscarded = model.withdrawn.has(wordIn(content.body)) || model.mayBeDeleted(from, row);
-    this.#fault("shown as erased", device, conv, content.body, !(from === device.user && isDiscarded));
+    const isOnItsWay = erasure === "waiting" || (from === device.user && isDiscarded);
+    this.#fault("shown as erased", device, conv, content.body, !isOnItsWay);
   }
 
   /** A message that is not in the log of a user can only be one that the admin has shared. */

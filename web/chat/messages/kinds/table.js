@@ -54,7 +54,7 @@ export const isForwardable = (message) => !message.erased && kindOf(message).for
 /** One line that stands for a message in the list, in a quote and in the input. @param {Message} message @param {NameOf} nameOf @param {string} me */
 export function preview(message, nameOf, me) {
   if (message.change) return changeText(message.change, nameOf, me);
-  if (message.erased) return t("Message deleted");
+  if (message.erased) return message.erasure ? t("Deleting for everyone…") : t("Message deleted");
   if (message.blocked) return t("Message from a blocked person");
   try {
     return isolateNumbers(kindOf(message).preview(message, nameOf));
