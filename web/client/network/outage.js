@@ -70,14 +70,17 @@ export async function cancelInOutage(chat, call) {
 
 /** @param {Host} chat @param {(link: Link) => boolean} isReady @returns {Promise<void>} */
 async function waitFor(chat, isReady) {
-  const [first, start] = [chat.link.value, Date.now()];
+  const first = chat.link.value;
   if (isReady(first)) return;
+  /** Start of the present interruption, or of the wait if that is later. */
+  let since = Infinity;
   /** @type {(() => void)[]} */
   const ends = [];
   try {
     await new Promise((resolve, reject) => {
       const follow = (/** @type {Link} */ link) => {
-        const hasFailed = isUnreachable(link) && Date.now() >= start + WAIT_MIN;
+        since = isInterrupted(link) ? Math.min(since, Date.now()) : Infinity;
+        const hasFailed = isUnreachable(link) && Date.now() >= since + WAIT_MIN;
         if (isReady(link)) resolve(undefined);
         else if (chat.failure) reject(chat.failure);
         else if (hasFailed || ["signed-out", "elsewhere", "closed"].includes(link.state)) reject(offline());

@@ -6,6 +6,8 @@ import WebSocket from "ws";
 import { eventually } from "../../tests/support/eventually.js";
 import { RELEASES } from "../../tests/upgrades/recordings.js";
 import { lacks, withSources } from "../../tests/upgrades/released-sources.js";
+import { live } from "../live.js";
+import { untilLive } from "../network/outage.js";
 import { memoryStore, openChat } from "../rookery.js";
 import { isLive, skip, start, until } from "./cluster.js";
 
@@ -174,4 +176,14 @@ test("an action outlasts a short interruption", { skip }, async (t) => {
   ann.isCut = false;
   await ann.chat.talk(conv).update({ status: "Calm" });
   await eventually(() => group.group.value.title === "Sea" && group.group.value.status === "Calm");
+});
+
+test("an action that has waited for a catch-up outlasts the change to another node", async ({ mock }) => {
+  mock.timers.enable({ apis: ["Date"] });
+  const link = live({ state: "catching-up" });
+  const waiting = untilLive({ link });
+  mock.timers.tick(3_000);
+  link.set({ state: "connecting", retryAt: Date.now() });
+  link.set({ state: "live" });
+  await assert.doesNotReject(waiting);
 });

@@ -12,7 +12,7 @@ const BUGS = {
   "open view differs": {
     file: "client/chat.js",
     from: "written: id, changes",
-    to: "written: id, changes: changes.filter(({ row }) => !row?.erased)",
+    to: 'written: id, changes: changes.filter(({ key, row }) => !row?.erased && !`${key}`.startsWith("withdrawn "))',
     steps: stepsFrom("send", "openTab", "look", "erase").map((step) => ({ ...step, tab: Number(step.id === 2) })),
   },
   "erased text stored": {
