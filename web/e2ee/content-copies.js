@@ -77,8 +77,8 @@ const editRemoval = ({ target, mid, key }) => [
   { table: "edit-copies", key: [target, mid] },
 ];
 
-/** Deletes the contents of erased or deleted messages, and of their edits. @param {Vault} vault @param {string[]} mids */
-export function forgetContent(vault, ...mids) {
+/** Returns the changes that delete the contents of messages, and of their edits. @param {Vault} vault @param {string[]} mids */
+async function removalsOf(vault, mids) {
   const rowsOf = async (/** @type {string} */ mid) => {
     /** @type {[{ key: string } | undefined, { by: string }[], EditRow[]]} */
     const [found, answers, edits] = await Promise.all([
@@ -94,8 +94,14 @@ export function forgetContent(vault, ...mids) {
       ...edits.flatMap(editRemoval),
     ];
   };
-  return vault.locked(async () => vault.write((await Promise.all(mids.map(rowsOf))).flat()));
+  return (await Promise.all(mids.map(rowsOf))).flat();
 }
+
+/** Deletes the contents of erased or deleted messages, and of their edits. @param {Vault} vault @param {string[]} mids */
+export const forgetContent = (vault, ...mids) => vault.locked(async () => vault.write(await removalsOf(vault, mids)));
+
+/** The same in a full store, where a task that waits for space can hold the lock. @param {Vault} vault @param {string[]} mids */
+export const forgetContentAtOnce = async (vault, mids) => vault.removeAtOnce(await removalsOf(vault, mids));
 
 /** Deletes the copies of edits that were decrypted after the deletion of their messages. @param {Vault} vault @param {ChatPort} chat */
 export async function forgetEditsOfDeleted(vault, chat) {

@@ -36,7 +36,14 @@ import { BACKUP } from "./backup/keys.js";
 import { accessOf } from "./bot-chains.js";
 import { Marks } from "./clear-text-marks.js";
 import { queue } from "./concurrency-limit.js";
-import { INVITATION, forgetContent, forgetUnconfirmed, forgetUnsent, newestMid } from "./content-copies.js";
+import {
+  INVITATION,
+  forgetContent,
+  forgetContentAtOnce,
+  forgetUnconfirmed,
+  forgetUnsent,
+  newestMid,
+} from "./content-copies.js";
 import { isSpare, safetyNumber } from "./device-chain.js";
 import { Directory } from "./device-directory.js";
 import { EarlierMessages } from "./earlier-messages/exchange.js";
@@ -305,10 +312,14 @@ class Encryption {
       chat.on("repeating", (repetition, waitFor) => waitFor?.(this.#sealRepetition(repetition))),
       on("confirmed", (_, message) => this.open(message)),
       onAll("erased", ({ vault }, mids) => forgetContent(vault, ...mids)),
-      on("deleted", async ({ earlier, vault }, mids) => {
-        earlier.schedule();
-        await forgetContent(vault, ...mids);
-        await forgetUnconfirmed(vault, chat.data.tables.outbox);
+      chat.on("deleted", (mids, waitFor) => {
+        const task = inOrder(async () => {
+          const { earlier, vault } = await this.#ready();
+          earlier.schedule();
+          await forgetContent(vault, ...mids);
+          await forgetUnconfirmed(vault, chat.data.tables.outbox);
+        });
+        waitFor?.(this.#makeRoomBefore(task, mids));
       }),
       on("regrouped", async ({ earlier, readers, watch }, change) => {
         readers.disconnected();
@@ -353,6 +364,21 @@ class Encryption {
     if (!(isErased ?? (await this.#isStoreEmpty()))) return;
     session?.conversations.eraseCopy();
     await session?.vault.erase();
+  }
+
+  /**
+   * Waits for the task that deletes the copies of messages. In a full store, that task waits for the room which the purge of
+   * these messages makes, so the copies are deleted ahead of it.
+   *
+   * @param {Promise<unknown>} task @param {string[]} mids
+   */
+  async #makeRoomBefore(task, mids) {
+    let endWatch = () => {};
+    const full = new Promise((resolve) => {
+      endWatch = this.#chat.storageState.state.subscribe((state) => state === "full" && resolve(this.#session.peek()));
+    });
+    const waiting = await Promise.race([task, full]).finally(endWatch);
+    await (waiting instanceof Session ? forgetContentAtOnce(waiting.vault, mids) : task);
   }
 
   /** Whether the chat has deleted its data. */

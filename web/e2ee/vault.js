@@ -106,6 +106,11 @@ export class Vault {
     this.#changed();
   }
 
+  /** Deletes rows without the lock and ahead of waiting writes, which can store them again. @param {Omit<Change, "row">[]} removals */
+  async removeAtOnce(removals) {
+    await this.#open.write(removals);
+  }
+
   /** Whether other tabs use the same store. */
   get #isShared() {
     return !!this.#name && !!globalThis.navigator?.locks;
