@@ -207,13 +207,20 @@ export class Data {
       this.apply(changes);
       if (await this.#write(rows, { signal, divert: () => (isKept = !!this.side?.keep(changes)) }))
         this.side?.drop(changes);
-      else if (!isKept) return false;
+      else if (isKept) this.#removeLater(rows);
+      else return false;
     } finally {
       signal?.removeEventListener("abort", forget);
       forget();
     }
     publish?.(changes);
     return true;
+  }
+
+  /** The side store only hides removed rows, whose texts must also leave the database. @param {Change[]} rows */
+  #removeLater(rows) {
+    const removals = rows.filter(({ row }) => row === undefined);
+    if (removals.length) void this.#write(removals);
   }
 
   /** @param {Parameters<WriteQueue["write"]>} given */

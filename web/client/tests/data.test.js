@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Disk, IDBKeyRange } from "../../tests/walk/disk.js";
+import { frozenError } from "../storage/freeze.js";
 import { memoryStore } from "../rookery.js";
 import { Data } from "../storage/data.js";
 import { indexedDbStore } from "../storage/indexed-db.js";
@@ -100,4 +101,16 @@ test("a read joins the transaction of the result before it, unless that is inact
   assert.deepEqual([await read(), transactions], ["from another tab", 4]);
   for (let count = 0; count < 20; count++) await read();
   assert.equal(transactions, 5);
+});
+
+test("a removal that the side store has kept also reaches the database", async () => {
+  const store = memoryStore();
+  const data = new Data(store, undefined, { side: { keep: () => true, drop() {}, changes: [] } });
+  await data.commit([{ table: "drafts", key: "u:bob", row: "secret" }]);
+  const { write } = store;
+  // A frozen page fails its writes without a warning.
+  store.write = () => ((store.write = write), Promise.reject(frozenError()));
+  await data.commit([{ table: "drafts", key: "u:bob" }]);
+  await data.idle;
+  assert.deepEqual(await store.read("drafts", { from: "", to: "~" }), []);
 });
