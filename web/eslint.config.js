@@ -140,7 +140,7 @@ const layers = {
 };
 
 /** Tables of the messages. */
-const TABLE = "/^(messages|notes|erasures|expiries|talks|floors|revisions|cuts|deleted)$/";
+const TABLE = "/^(messages|notes|erasures|expiries|unread|talks|floors|revisions|cuts|deleted)$/";
 const FOREIGN_TABLES = [
   `Property[key.name='table'] > Literal[value=${TABLE}]`,
   `BinaryExpression:matches([left.name='table'], [left.property.name='table']) > Literal[value=${TABLE}]`,

@@ -9,6 +9,7 @@ import { Leader } from "./leader/leader-tab.js";
 import { Lifecycle, endOf } from "./account/lifecycle.js";
 import { live, register } from "./live.js";
 import { Requests } from "./people/message-requests.js";
+import { touchedBy } from "./messages/notices.js";
 import { MessageStore } from "./messages/store.js";
 import { UNSENT, isSilent } from "./model/row.js";
 import { add } from "./outbox/rows.js";
@@ -21,7 +22,6 @@ import {
 } from "./outbox/withdrawals.js";
 import { People } from "./people/people.js";
 import { Privacy } from "./people/privacy.js";
-import { search } from "./search/search.js";
 import { History } from "./sources/history.js";
 import { StorageState } from "./storage/availability.js";
 import { Data } from "./storage/data.js";
@@ -39,6 +39,8 @@ import { List } from "./views/conversation-list.js";
 
 /** Time in which a request waits for a connection, in milliseconds. */
 const CONNECTION_WAIT = 60_000;
+/** Time in which a tab of the previous release needs its own counts, to announce a message. In milliseconds. */
+const REINDEX_AFTER = 500;
 /** Source of the storage failures that the tab with the socket reports. */
 const LEADER = "leader";
 
@@ -74,6 +76,8 @@ export class Client {
   #linkNotice = {};
   /** @type {Set<[event: string, listener: (...given: any[]) => void]>} */
   #listeners = new Set();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #reindexTimer;
   #lifecycle = new Lifecycle(this);
   /** Rejects each running call and request. @type {Set<(cause: unknown) => void>} */
   #running = new Set();
@@ -215,6 +219,16 @@ export class Client {
     this.talks.refresh(convs);
     this.leader?.reloaded();
     this.emit("reloaded");
+    if (this.tabs) this.#reindex(convs ?? this.messages.conversations);
+  }
+
+  /** Follows a tab of the previous release, which keeps no index of the unread messages. @param {Iterable<Conv>} convs */
+  #reindex(convs) {
+    const { messages } = this;
+    if (![...convs].some((conv) => messages.isOutdated(conv))) return;
+    clearTimeout(this.#reindexTimer);
+    const warn = (/** @type {unknown} */ error) => console.warn("rookery: cannot count the unread messages:", error);
+    this.#reindexTimer = setTimeout(() => messages.reindex().catch(warn), REINDEX_AFTER);
   }
 
   /** Tells the other tabs that a write begins. Returns the function that tells them its changes. */
@@ -251,6 +265,7 @@ export class Client {
     if (changes) {
       const current = withoutOutdatedRows(this.data, changes, isLate);
       this.data.apply(this.messages.receive(current));
+      this.#reindex(touchedBy(changes).keys());
       if (this.leader) removeLateRows(this.data, changes);
       if (changes.some(({ key }) => key === "session")) this.session?.resume(this.data.session);
       const reloading = isLate && current.length < changes.length && this.reload(["outbox"]);
@@ -435,8 +450,8 @@ export class Client {
   }
 
   /** @param {string} words @param {Conv} [within] @returns {AsyncGenerator<Message>} */
-  search(words, within) {
-    return search(this, words, { within });
+  async *search(words, within) {
+    yield* (await import("./search/search.js")).search(this, words, { within });
   }
 
   /** Shows changed rows. @param {Change[]} changes */

@@ -85,6 +85,42 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
   await reachesBob("With new keys");
 });
 
+browserTest("a chat that is cleared at the browser's real quota stays cleared after a reload", async (visit) => {
+  const context = await visit.profile();
+  const ann = await context.newPage();
+  await ann.goto(`${visit.url}/healthz`);
+  const session = await context.newCDPSession(ann);
+  const setQuota = (/** @type {number} */ quotaSize) =>
+    session.send("Storage.overrideQuotaForOrigin", { origin: visit.url, quotaSize });
+  await setQuota(2_000_000);
+  await ann.goto(visit.url);
+  const [bob] = await Promise.all([visit.plainClient("Bob"), visit.register(ann, "Ann")]);
+  await makeContacts(ann, bob);
+  const toAnn = bob.talk(`u:${visit.user("ann")}`);
+  await toAnn.send("A wolpertinger");
+  const entry = ann.getByRole("link", { name: /Bob/ });
+  await entry.getByText("1 unread").waitFor();
+
+  await ann.locator("talk-list").evaluate(async ({ chat }, conv) => {
+    const isWritten = (/** @type {string} */ key, /** @type {number} */ size) =>
+      chat.data.store.write([{ table: "filler", key, row: crypto.getRandomValues(new Uint8Array(size)) }]).then(
+        () => true,
+        (error) => (error.name === "QuotaExceededError" ? false : Promise.reject(error)),
+      );
+    for (const size of [50_000, 2_000, 50]) for (let i = 0; await isWritten(`${size} ${i}`, size); i++);
+    void chat.talk(conv).clear();
+  }, `u:${bob.user}`);
+  await eventually(() => ann.evaluate(() => Object.values(localStorage).some((text) => text.includes('".delete"'))));
+  await ann.reload();
+  await eventually(async () => !(await isStored(ann, "wolpertinger", "messages")));
+  await entry.filter({ hasNotText: /unread|wolpertinger/ }).waitFor();
+
+  await setQuota(100_000_000);
+  await toAnn.send("With space");
+  await entry.filter({ hasText: "With space" }).getByText("1 unread").waitFor();
+  await eventually(async () => !(await isStored(ann, "wolpertinger", "talks")));
+});
+
 browserTest("a failed write of a file stops the downloads, and the chat offers remedies", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.encryptedClient("Bob")]);
   await makeContacts(ann, bob);

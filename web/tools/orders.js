@@ -2,6 +2,7 @@
 //
 //   node tools/orders.js [--from SEED] [--seeds COUNT] [--seconds SECONDS] [--tabs present|released|mixed]
 //
+// With present tabs, every 50th order runs again for each write of a deletion in a full storage, and crashes after it.
 // `released` runs the library of the last release, and `mixed` both libraries on one database. Add a failed seed to
 // `tests/orders/seeds.js`. A new kind of step changes what each seed does, so also plant the bug in `judge.test.js`.
 
@@ -25,7 +26,10 @@ if (![from, seeds, seconds].every(Number.isSafeInteger) || !/^(present|released|
 
 // The judge is test code, whose types are not checked.
 const load = (/** @type {string} */ name) => import(`../tests/orders/${name}.js`);
-const [{ present, released, reportOf, run, shrink }, order] = await Promise.all([load("order"), load("steps")]);
+const [{ present, released, reportOf, run, runCrashes, shrink }, order] = await Promise.all([
+  load("order"),
+  load("steps"),
+]);
 const stepsOf = (/** @type {number} */ seed) =>
   values.tabs === "mixed" ? order.withCall(order.stepsOf(seed), seed) : order.stepsOf(seed);
 const libraries = [
@@ -37,25 +41,33 @@ if (libraries.includes(undefined)) {
   process.exit(2);
 }
 
-/** Seeds by their kind of fault. @type {Map<string, number[]>} */
+/** Seeds by their kind of fault, with the steps of the first. @type {Map<string, { seeds: number[], steps: unknown }>} */
 const wrong = new Map();
 const started = performance.now();
 const excuses = new Excuses();
 let ran = 0;
 for (const seed of seedsOf({ from, seeds, seconds })) {
-  /** @type {{ faults: { kind: string }[], excused: Record<string, number> }} */
-  const { faults, excused } = await run(libraries, stepsOf(seed));
+  /** @type {{ steps: unknown, faults: { kind: string }[], excused: Record<string, number> }[]} */
+  const results = [{ steps: stepsOf(seed), ...(await run(libraries, stepsOf(seed))) }];
+  if (values.tabs === "present" && seed % 50 === 0)
+    for await (const result of runCrashes(libraries, seed)) results.push(result);
   ran++;
-  excuses.add(excused);
-  if (faults.length) printRepeat(seed, `--tabs ${values.tabs}`);
-  for (const kind of new Set(faults.map((fault) => fault.kind))) wrong.set(kind, [...(wrong.get(kind) ?? []), seed]);
+  excuses.add(results[0].excused);
+  if (results.some(({ faults }) => faults.length)) printRepeat(seed, `--tabs ${values.tabs}`);
+  for (const { steps, faults } of results) {
+    for (const { kind } of faults) {
+      const found = wrong.get(kind) ?? { seeds: [], steps };
+      wrong.set(kind, { ...found, seeds: [...new Set([...found.seeds, seed])] });
+    }
+  }
 }
 const took = Math.round((performance.now() - started) / 1_000);
-for (const [kind, all] of wrong) {
-  const steps = await shrink(libraries, stepsOf(all[0]), kind);
+for (const [kind, { seeds: all, steps: first }] of wrong) {
+  const steps = await shrink(libraries, first, kind);
   console.log(
     `== ${kind}: ${all.length} orders, with the seeds ${all.slice(0, 5).join(", ")}\n${reportOf(await run(libraries, steps))}\n`,
   );
 }
-console.log(`${excuses}\n${ran - new Set([...wrong.values()].flat()).size} of ${ran} orders ended right, in ${took} s`);
+const failed = new Set([...wrong.values()].flatMap((each) => each.seeds));
+console.log(`${excuses}\n${ran - failed.size} of ${ran} orders ended right, in ${took} s`);
 if (wrong.size) process.exit(1);

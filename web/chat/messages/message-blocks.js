@@ -121,4 +121,4 @@ export function linesOf(shapes) {
 }
 
 /** @param {Message} message */
-export const countsAsUnread = (message) => isReceived(message) && !message.blocked;
+export const countsAsUnread = (message) => isReceived(message) && !message.blocked && !message.erased;

@@ -304,8 +304,14 @@ class Look {
     const counts = new Map([...this.#device.stored.talks].map(([conv, talk]) => [conv, talk.at ? unreadOf(talk) : 0]));
     for (const { data } of await listTray(this.#registration))
       if (data?.unread) counts.set(data.conv, Math.max(data.unread, counts.get(data.conv) ?? 0));
-    for (const { conv, unread } of [...(this.#push ? [this.#push] : []), ...this.#listed.values()])
-      counts.set(conv, unread);
+    if (this.#push) counts.set(this.#push.conv, this.#push.unread);
+    const { talks, position } = this.#device.stored;
+    const isSameLog = position?.epoch === this.#survey.list?.epoch;
+    for (const { conv, unread, received } of this.#listed.values()) {
+      const talk = isSameLog ? talks.get(conv) : undefined;
+      // The node also counts erased and deleted messages.
+      counts.set(conv, talk ? Math.min(unread, unreadOf(talk) + Math.max(received - talk.received, 0)) : unread);
+    }
     await showBadge(totalUnread([...counts].map(([conv, unread]) => ({ unread, ...this.#settingsOf(conv) }))));
   }
 }

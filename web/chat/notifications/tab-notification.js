@@ -102,11 +102,10 @@ export async function tidyTray(chat, isCurrent) {
 
 /** Returns the newest unread messages, oldest first. @param {Client} chat @param {Conv} conv */
 async function unreadMessages(chat, conv) {
-  const { messages, user, data } = chat;
-  const { recent } = messages.summary(conv);
-  const rows = (await messages.before(conv, SEARCHED)).filter(
-    ({ from, seq, era = 0 }) => from !== user && era === data.era && recent.includes(seq),
-  );
+  const { messages, data } = chat;
+  const newest = await messages.before(conv, SEARCHED);
+  const entries = await messages.unreadAmong(conv, newest);
+  const rows = newest.filter(({ era = 0 }, i) => entries[i] && era === data.era);
   const talk = chat.talk(conv);
   return (await messages.withRelations(rows))
     .map(({ row, relations }) => ({ n: row.n, seq: row.seq, message: talk.project(row, relations) }))

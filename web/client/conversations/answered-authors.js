@@ -25,9 +25,12 @@ export class AnsweredAuthors {
   async load(conv) {
     const { messages } = this.#chat;
     if (!messages.completeFrom(conv)) return;
-    const mids = new Set(messages.summary(conv).replies?.map(([, mid]) => mid));
+    const mids = await messages.unknownAnswered(conv).catch(() => {
+      // The next message of the conversation causes another attempt.
+      return [];
+    });
     if (this.#requests.size > REMEMBERED_MAX) this.#requests.clear();
-    const requests = [...mids].slice(-REQUESTS_MAX).map((mid) => {
+    const requests = mids.slice(-REQUESTS_MAX).map((mid) => {
       const request = this.#requests.get(mid) ?? this.#request(conv, mid);
       this.#requests.set(mid, request);
       return request;
@@ -39,6 +42,7 @@ export class AnsweredAuthors {
   async #request(conv, mid) {
     const { history, messages, user } = this.#chat;
     try {
+      if (await messages.find(conv, mid)) return;
       const row = await history.find(mid);
       if (row?.conv === conv && row.from === user && !isSilent(row))
         await messages.ingest([{ type: "page", conv, rows: [row] }]);

@@ -106,14 +106,14 @@ function changeState(talk, changes) {
   setState(talk, changes).catch((error) => console.warn("rookery: cannot remove the stars of messages:", error));
 }
 
-/** Stores a deletion together with its message to the other devices. @param {Host} chat @param {Deletion} deletion */
+/** Stores a deletion. Its message to the other devices comes first, as the record from which the next start can apply it. @param {Host} chat @param {Deletion} deletion */
 async function publish(chat, deletion) {
-  const { user } = chat;
+  const { user, data, messages } = chat;
   const content = { kind: DELETE, body: JSON.stringify([deletion]), client: { deletion } };
   /** @type {OutboxRow} */
   const row = { ...content, conv: `u:${user}`, cid: newCid(), from: user, at: Date.now(), seq: UNSENT };
-  const more = () => [changeOf(row)];
-  if (!(await chat.messages.ingest([{ type: "deletion", deletion }], { more }))) throw offline();
+  if (!(await data.commit([changeOf(row)]))) throw offline();
   chat.leader?.submit();
+  if (!(await messages.ingest([{ type: "deletion", deletion }]))) throw offline();
   await Promise.all([chat.leader?.purger.run(), chat.talks.idle]);
 }

@@ -9,6 +9,7 @@ import { contentFieldsIn, outboxFieldsOf } from "../model/content-fields.js";
 import { sendRequestOf, withQuote } from "../model/draft.js";
 import { permits } from "../model/roles.js";
 import { PIN, isSilent } from "../model/row.js";
+import { totalOf } from "../model/summary.js";
 import { TIMER, isTtl, replaces, timerIn } from "../model/timer.js";
 import { isWithdrawalChange } from "../model/withdrawal.js";
 import { waitsForFiles } from "../outbox/order.js";
@@ -371,24 +372,13 @@ export class Talk {
 
   /** @param {Message} [upTo] */
   read(upTo) {
-    const { received, readUpTo, pastUnread } = this.summary;
+    const { received, readUpTo } = this.summary;
     const seq = upTo ? this.view.seqReadAt(upTo) : received;
     const reported = Math.max(readUpTo, unreportedRead(this.chat.data, this.conv));
     readCallLines(this.chat, this.conv);
     if (!upTo) this.see();
-    if (seq > reported || pastUnread) void reportRead(this.chat, this.conv, Math.max(seq, reported));
-    if (upTo && Math.max(seq, reported) < received)
-      this.#readRemovedLast(upTo, received).catch((error) =>
-        console.warn("rookery: cannot mark a chat as read:", error),
-      );
-  }
-
-  /** Nobody can read up to a message whose row is gone, so its badge would stay. @param {Message} upTo @param {number} received */
-  async #readRemovedLast(upTo, received) {
-    const { data } = this.chat;
-    const { era } = data;
-    if ((await this.view.precedesRemovedLast(upTo)) && data === this.chat.data && era === data.era)
-      await reportRead(this.chat, this.conv, received);
+    if (seq > reported || totalOf(this.summary, "earlier"))
+      void reportRead(this.chat, this.conv, Math.max(seq, reported));
   }
 
   /** @param {readonly Message[]} [messages] */

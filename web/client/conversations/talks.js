@@ -100,26 +100,40 @@ export class Talks {
     return Promise.all([...this.#talks.values()].map(({ view }) => view.timeline?.idle));
   }
 
-  /** Emits the event `message` for a received message, unless it is read by then, or muted and of no concern. @param {Row} row */
-  announce(row) {
+  /** Emits the event `message` for received messages, unless they are read or gone by then, or muted and of no concern. @param {readonly Row[]} rows */
+  announce(rows) {
+    const { messages } = this.#chat;
+    const emit = async (/** @type {Conv} */ conv) => {
+      if (messages === this.#chat.messages)
+        await this.#emit(
+          conv,
+          rows.filter((row) => row.conv === conv),
+        );
+    };
+    for (const conv of new Set(rows.map((row) => row.conv)))
+      setTimeout(
+        () => emit(conv).catch((error) => console.warn("rookery: cannot announce messages:", error)),
+        NOTICE_AFTER,
+      );
+  }
+
+  /** @param {Conv} conv @param {readonly Row[]} rows */
+  async #emit(conv, rows) {
     const chat = this.#chat;
     const { messages } = chat;
-    const itemOf = () => chat.conversations.value.find(({ conv }) => conv === row.conv);
-    const emit = () => {
-      const { recent, mentions } = messages.summary(row.conv);
-      if (messages !== chat.messages || !recent.includes(row.seq)) return;
-      const item = itemOf();
-      const talk = this.get(row.conv);
-      const message = talk.project(row, talk.view.timeline?.get(row.mid)?.relations);
-      const passesMute = mentions?.includes(row.seq) && exceptionOf({ ...item, archived: false }) !== "nothing";
-      if (item && (!isQuiet(item) || passesMute)) chat.emit("message", message, talk);
-    };
-    setTimeout(() => {
-      const isUndecided = messages.summary(row.conv).replies?.some(([seq]) => seq === row.seq);
-      if (isUndecided && messages === chat.messages && isQuiet(itemOf() ?? {}))
-        void this.#authors.load(row.conv).then(emit);
-      else emit();
-    }, NOTICE_AFTER);
+    const itemOf = () => chat.conversations.value.find((item) => item.conv === conv);
+    let entries = await messages.unreadAmong(conv, rows);
+    if (isQuiet(itemOf() ?? {}) && entries.some((entry) => entry?.answered)) {
+      await this.#authors.load(conv);
+      entries = await messages.unreadAmong(conv, rows);
+    }
+    const [item, talk] = [itemOf(), this.get(conv)];
+    if (!item || messages !== chat.messages) return;
+    const isSilenced = exceptionOf({ ...item, archived: false }) === "nothing";
+    for (const [i, row] of rows.entries()) {
+      if (entries[i] && (!isQuiet(item) || (entries[i].concerns && !isSilenced)))
+        chat.emit("message", talk.project(row, talk.view.timeline?.get(row.mid)?.relations), talk);
+    }
   }
 
   /** Finds out whether received replies concern the user, if the answered messages are not stored. @param {readonly Row[]} rows */

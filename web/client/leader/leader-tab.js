@@ -132,6 +132,7 @@ export class Leader {
     migrate(chat.messages, chat.data, signal).catch((error) =>
       console.warn("rookery: cannot update the stored data:", error),
     );
+    this.purger.replay(chat.data.tables.outbox.values());
     this.cleanUp();
     chat.nodes.listeners.add(this.#shareNodes);
     this.#start();
@@ -163,6 +164,9 @@ export class Leader {
     this.dispatcher.changed(changes);
     this.#eraseRequests.changed(changes);
     this.#expiries.changed(changes);
+    // This tab applies its own deletions once their records are stored.
+    if (!this.#data.unstored.has(changes))
+      this.purger.replay(changes.flatMap(({ table, row }) => (table === "outbox" ? [row] : [])));
     if (changes.some(({ row }) => row?.mid && attachmentOf(row)) || this.#fileKeeper)
       this.#keepFiles((keeper) => keeper.changed(changes));
     if (changes.some(({ table, row }) => row && (table === "purges" || table === "edits")))
@@ -174,6 +178,7 @@ export class Leader {
   reloaded() {
     this.dispatcher.reloaded();
     this.#eraseRequests.run();
+    this.purger.replay(this.#data.tables.outbox.values());
     this.cleanUp();
     if (this.#chat.link.value.state === "live") this.#listCompletion.check(this.#chat.messages.conversations);
   }
@@ -408,7 +413,7 @@ export class Leader {
     chat.requests.follow(received);
     const isLive = chat.link.value.state === "live";
     chat.talks.loadAnswered(arrived);
-    for (const row of arrived) if (isLive || row.at > Date.now() - FRESH) chat.talks.announce(row);
+    chat.talks.announce(arrived.filter(({ at }) => isLive || at > Date.now() - FRESH));
     const convs = new Set(received.flatMap((frame) => (frame.n && frame.d?.conv) || []));
     const hasSettings = isLive && convs.has(`u:${chat.user}`);
     if (isLive) this.#roles.check([...convs]);

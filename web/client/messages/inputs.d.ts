@@ -24,8 +24,8 @@ export type Input =
   | { type: "deletion"; deletion: Deletion }
   /** The user has read a conversation on this device. */
   | { type: "read"; conv: Conv; seq: number }
-  /** Messages that concern the user have been on the screen. */
-  | { type: "seen"; conv: Conv; seqs: readonly number[] }
+  /** Messages that concern the user have been on the screen. Default: all. */
+  | { type: "seen"; conv: Conv; mids?: readonly string[] }
   | SavedSettings
   /** The nodes have dropped messages in this part of the log, which this device has not followed. `isStart`: it has begun after them. */
   | { type: "gap"; conv: Conv; range: Range; title?: string; isStart?: boolean }
@@ -64,7 +64,11 @@ export interface Listed {
   marks: Pick<Summary, "received" | "readUpTo" | "delivered" | "read">;
   expired?: Range[];
   /** For a conversation of which this device has no events. */
-  start?: Pick<Summary, "at" | "unread" | "last" | "deletedLast" | "isEstimate"> & { completeFrom?: number };
+  start?: Pick<Summary, "at" | "last" | "deletedLast"> & {
+    unread: number;
+    mayHaveGone?: boolean;
+    completeFrom?: number;
+  };
 }
 
 /** End of the log. */

@@ -1,7 +1,7 @@
 // Lookups: the stored rows that an update asks for. The update is a pure function, so it gets "nothing" for a row that was
 // not read yet, and runs again after `load`.
 
-import { isContent, isSameEra, placeOf, timeOf } from "../model/row.js";
+import { placeOf, timeOf } from "../model/row.js";
 import { KEYS, LAST, readAt, readRows } from "./tables.js";
 
 /** @import { Conv } from "../rookery.js" */
@@ -10,8 +10,6 @@ import { KEYS, LAST, readAt, readRows } from "./tables.js";
 
 /** Number of rows on each side of a place in which the change of a group is looked for. */
 const NEAR = 50;
-/** Number of rows that are read at once. */
-const PAGE = 200;
 
 export class Lookups {
   /** Rows by the text of their question. @type {Map<string, Row[]>} */
@@ -65,24 +63,6 @@ export class Lookups {
     const read = async () =>
       (await Promise.all(ranges.map((range) => readRows(this.#data, "messages", { ...range, limit: NEAR })))).flat();
     return this.#ask(`change ${place}`, read).some((other) => other.change && other.seq === seq && other.at === at);
-  }
-
-  /** Returns the stored messages of other users with some `seq` of the present era. @param {Conv} conv @param {readonly number[]} seqs @param {string} me */
-  received(conv, seqs, me) {
-    return this.#ask(`received ${conv} ${seqs}`, async () => {
-      const wanted = new Set(seqs);
-      /** @type {Row[]} */
-      const found = [];
-      for (let to = LAST; wanted.size;) {
-        const range = { from: [conv, ""], to: [conv, to], limit: PAGE, newestFirst: true };
-        const page = await readRows(this.#data, "messages", range);
-        const received = page.filter((row) => row.from !== me && isContent(row) && isSameEra(row, this.#data));
-        for (const row of received) if (wanted.delete(row.seq)) found.push(row);
-        if (page.length < PAGE) break;
-        to = placeOf(page[PAGE - 1]);
-      }
-      return found;
-    });
   }
 
   /** Returns the rows with the time of an id. @param {"messages" | "erasures"} table @param {Conv} conv @param {string} mid */

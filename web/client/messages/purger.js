@@ -1,16 +1,21 @@
 // Purger: removes all that belongs to deleted, erased and disappeared messages from the storage of this device: their rows,
 // their relations, and the copies of both. Runs in the tab with the socket. A purge stays in the table `purges` until it is
 // complete, so it survives the page. Reads already hide what it removes, so it needs no lock, and no view needs a notice.
+//
+// Promises: it removes a deleted message only if a stored record covers it. `deletion-records.js` reads these.
 
 import { isEdit, timeOf } from "../model/row.js";
+import { deletionOf, readRecords } from "./deletion-records.js";
 import { indexChanges } from "./kind-index.js";
-import { KEYS, LAST, readPages } from "./tables.js";
+import { KEYS, LAST, readAt, readPages } from "./tables.js";
 
 /** @import { Conv } from "../rookery.js" */
 /** @import { Purge } from "../model/deletion.js" */
 /** @import { Row } from "../model/row.js" */
+/** @import { OutboxRow } from "../storage/data.js" */
 /** @import { MessageStore } from "./store.js" */
 /** @import { Storage, Table } from "./tables.js" */
+/** @typedef {Awaited<ReturnType<typeof readRecords>>} Records */
 /** Relation, with the cause of the purge that has found it. @typedef {Row & Pick<Purge, "cause">} FoundRelation */
 
 /** Number of rows that are read at once. */
@@ -23,6 +28,8 @@ export class Purger {
   #signal;
   #running = Promise.resolve();
   #erasing = Promise.resolve();
+  /** `cid` of each record that this purger has replayed. @type {Set<string>} */
+  #replayed = new Set();
 
   /**
    * @param {MessageStore} messages @param {Storage} data
@@ -34,6 +41,21 @@ export class Purger {
     this.#data = data;
     this.#forgetCopies = forgetCopies;
     this.#signal = signal;
+  }
+
+  /** Applies the deletions that rows of the outbox record. Their tab can have closed, or can wait for space. @param {Iterable<OutboxRow | undefined>} rows */
+  replay(rows) {
+    const records = [...rows].flatMap((row) => {
+      const deletion = deletionOf(row);
+      return row && deletion && !this.#replayed.has(row.cid) ? { cid: row.cid, deletion } : [];
+    });
+    if (!records.length) return;
+    for (const { cid } of records) this.#replayed.add(cid);
+    const inputs = records.map(({ deletion }) => /** @type {const} */ ({ type: "deletion", deletion }));
+    this.#messages.ingest(inputs, { signal: this.#signal }).catch((error) => {
+      this.#replayed.clear();
+      if (!this.#signal.aborted) console.warn("rookery: cannot apply deletions:", error);
+    });
   }
 
   /** Carries out the pending purges, and resolves after those of deletions. The next call repeats a failed one. */
@@ -99,13 +121,13 @@ export class Purger {
     const { last } = this.#messages.summary(conv);
     // Version 0.4.0 has stored the last message in the summary alone.
     if (last && this.#messages.deletions.has(last)) await this.#forgetCopies([last]);
-    // The summary needs the rows, but the first pass must not wait for its write: it makes room in a full store.
+    // The first pass must not wait for this write: it makes room in a full store.
     await new Promise((resolve, reject) => {
       const more = () => (resolve(undefined), []);
       this.#messages.ingest([{ type: "refresh", conv, mid, isCut: !mid }], { signal, more }).then(resolve, reject);
     });
     await this.#sweep(purge);
-    // The second pass finds the rows that have waited for that room.
+    // The second pass finds the rows and the records that have waited for that room.
     await data.idle;
     await this.#sweep(purge);
     signal.throwIfAborted();
@@ -113,8 +135,10 @@ export class Purger {
   }
 
   /** @param {Purge} purge */
-  async #sweep({ conv, mid }) {
-    const { deletions } = this.#messages;
+  async #sweep(purge) {
+    const { conv, mid } = purge;
+    const records = await readRecords(this.#data, purge);
+    const { deletions } = records;
     for await (const rows of this.#pages("messages", conv, timeOf(mid))) {
       const gone = rows.filter((row) => deletions.has(row));
       await this.#remove("messages", gone);
@@ -124,20 +148,20 @@ export class Purger {
       await this.#remove("erasures", gone);
     }
     for await (const relations of this.#pages("notes", conv, mid)) {
-      const isGone = await Promise.all(relations.map((relation) => this.#lacksTarget(relation)));
+      const isGone = await Promise.all(relations.map((relation) => this.#lacksTarget(relation, records)));
       const gone = relations.filter((_, i) => isGone[i]);
       await this.#remove("notes", gone);
     }
   }
 
-  /** Whether a relation is about a deleted message. @param {Row} relation */
-  async #lacksTarget(relation) {
-    const messages = this.#messages;
+  /** Whether a relation is about a deleted message. @param {Row} relation @param {Records} records */
+  async #lacksTarget(relation, { deletions, hinted }) {
     const { conv, reply_to: target = "" } = relation;
-    if (messages.deletions.has(relation)) return true;
+    if (deletions.has(relation)) return true;
     // Only a complete conversation shows that a message is missing.
-    const isComplete = !messages.completeFrom(conv);
-    return isComplete && messages.hintedDeletions().mayHave(target, conv) && !(await messages.find(conv, target));
+    if (this.#messages.completeFrom(conv) || !hinted.mayHave(target, conv)) return false;
+    const rows = await readAt(this.#data, "messages", conv, [timeOf(target)]);
+    return rows.every((row) => row.mid !== target || deletions.has(row));
   }
 
   /** Returns the rows whose keys begin with a prefix. @param {Table} table @param {Conv} conv */

@@ -2,10 +2,13 @@
 
 import { END, isSilent, timeOf } from "../model/row.js";
 import { emptySummary } from "../model/summary.js";
+import { isUnreadAt, isUnseen } from "../model/unread.js";
 import { Deletions } from "./deletions.js";
 import { keysOfKind, rowsOfKind } from "./kind-index.js";
 import { merge } from "./merge.js";
+import { isIndexOutdated } from "./released-counts.js";
 import { KEYS, LAST, rangeOf, readAt, readPages, readRows } from "./tables.js";
+import { findEntries, readEntries } from "./unread-index.js";
 
 /** @import { Conv } from "../rookery.js" */
 /** @import { Row } from "../model/row.js" */
@@ -47,6 +50,48 @@ export class MessageReader {
   /** Returns the number from which on all messages of a conversation are stored. 0: the nodes have no others. @param {Conv} conv */
   completeFrom(conv) {
     return this.data.tables.floors.get(conv) ?? Infinity;
+  }
+
+  /** Whether an earlier release has written a conversation last. @param {Conv} conv */
+  isOutdated(conv) {
+    const { talks, revisions } = this.data.tables;
+    return talks.has(conv) && isIndexOutdated(this.summary(conv), revisions.get(conv));
+  }
+
+  /** Returns the index entries of those messages that are unread. @param {Conv} conv @param {readonly Pick<Row, "mid">[]} rows */
+  unreadAmong(conv, rows) {
+    return this.#entriesAmong(conv, rows, isUnreadAt);
+  }
+
+  /** Returns the ids of those messages that concern the user, and have not been on the screen. @param {Conv} conv @param {readonly Pick<Row, "mid">[]} rows */
+  async unseenAmong(conv, rows) {
+    return (await this.#entriesAmong(conv, rows, isUnseen)).flatMap((entry) => entry?.mid ?? []);
+  }
+
+  /** @param {Conv} conv @param {readonly Pick<Row, "mid">[]} rows @param {typeof isUnseen} isWanted */
+  async #entriesAmong(conv, rows, isWanted) {
+    const mids = rows.flatMap(({ mid }) => mid ?? []);
+    const entries =
+      mids.length && this.summary(conv).unreadPages ? await findEntries(this.data, conv, mids) : undefined;
+    return rows.map(({ mid = "" }) => {
+      const entry = entries?.get(mid);
+      return entry && isWanted(entry, this.summary(conv), this.data.era) ? entry : undefined;
+    });
+  }
+
+  /** Returns the id of the oldest message that concerns the user, and has not been on the screen. @param {Conv} conv */
+  async firstUnseen(conv) {
+    const summary = this.summary(conv);
+    const head = summary.unreadPages?.find(({ unseen }) => unseen);
+    const entries = head ? await readEntries(this.data, conv, head) : [];
+    return entries.find((entry) => isUnseen(entry, summary, this.data.era))?.mid;
+  }
+
+  /** Returns the ids of the messages that the newest unread replies answer, if these were not stored. @param {Conv} conv */
+  async unknownAnswered(conv) {
+    const heads = this.summary(conv).unreadPages?.filter(({ replies }) => replies) ?? [];
+    const pages = await Promise.all(heads.slice(-2).map((head) => readEntries(this.data, conv, head)));
+    return [...new Set(pages.flat().flatMap(({ answered }) => answered ?? []))];
   }
 
   get deletions() {

@@ -1,7 +1,7 @@
 // Message store: the only writer of a device's messages and summaries. `docs/internals/client-storage.md` explains it.
 //
 // Promises: an input is merged with the rows as they are at its write, also if several tabs write. One write has the messages,
-// the summary that is derived from them, and the caller's own rows.
+// the summary and the unread index that are derived from them, and the caller's own rows.
 
 import { expiryChanges } from "./expiry-index.js";
 import { indexChanges } from "./kind-index.js";
@@ -9,10 +9,12 @@ import { deriveLast } from "./last-message.js";
 import { Lookups } from "./lookups.js";
 import { MessageReader } from "./reader.js";
 import { isEqual } from "./row-changes.js";
+import { headsAt, indexUnread } from "./unread-index.js";
 import { Update } from "./update.js";
 
 /** @import { Conv } from "../rookery.js" */
 /** @import { Row } from "../model/row.js" */
+/** @import { Summary } from "../model/summary.js" */
 /** @import { Change } from "../storage/data.js" */
 /** @import { Storage } from "./tables.js" */
 /** @import { Input } from "./inputs.js" */
@@ -25,6 +27,10 @@ import { Update } from "./update.js";
 
 /** Tables that an update reads from memory. */
 const IN_MEMORY = ["talks", "floors", "revisions", "deleted", "cuts", "purges", "self"];
+/** Key in the table `self` of the last position that this version has stored. Only for a store without locks. */
+const INDEXED_UP_TO = "unreadUpTo";
+/** Number of conversations whose indexes are derived in one write. */
+const BATCH = 50;
 
 export class MessageStore extends MessageReader {
   #owner;
@@ -35,7 +41,7 @@ export class MessageStore extends MessageReader {
   constructor(data, owner) {
     super(data);
     this.#owner = owner;
-    data.indexChanges = (change) => [...indexChanges(change), ...expiryChanges(change)];
+    data.indexChanges = (change) => [...indexChanges(change), ...expiryChanges(change), ...this.#markOf(change)];
   }
 
   /**
@@ -63,6 +69,45 @@ export class MessageStore extends MessageReader {
       const arrived = await running.finally(() => signal?.removeEventListener("abort", abort));
       if (arrived) return arrived;
     }
+  }
+
+  /** Derives the unread index again where an earlier release has written. @param {AbortSignal} [signal] */
+  async reindex(signal) {
+    const outdated = this.conversations.filter((conv) => this.isOutdated(conv));
+    const inputs = outdated.map((conv) => /** @type {const} */ ({ type: "refresh", conv }));
+    while (inputs.length) await this.ingest(inputs.splice(0, BATCH), { signal });
+  }
+
+  /**
+   * Without locks, no release counts revisions. If one has moved the position, this counts a write of each conversation.
+   * Call it before the next position is stored.
+   *
+   * @param {AbortSignal} signal
+   */
+  async countMissedWrites(signal) {
+    const { locks, position, tables } = this.data;
+    if (locks || tables.self.get(INDEXED_UP_TO) === position?.n) return;
+    const revisions = this.conversations.map((key) => ({
+      table: "revisions",
+      key,
+      row: (tables.revisions.get(key) ?? 0) + 1,
+    }));
+    await this.data.commit([...revisions, { table: "self", key: INDEXED_UP_TO, row: position?.n }], signal);
+  }
+
+  /** @param {Change} change @returns {Change[]} */
+  #markOf({ table, key, row }) {
+    return table === "self" && key === "position" && !this.data.locks
+      ? [{ table, key: INDEXED_UP_TO, row: row?.n }]
+      : [];
+  }
+
+  /** Returns a summary without the messages whose time is over, although they are not erased yet. @param {Summary} stored @param {number} now Cluster's time. */
+  async withoutExpired(stored, now) {
+    const { data, deletions } = this;
+    const summary = { ...stored, unreadPages: await headsAt(data, stored, now) };
+    await deriveLast(summary, { data, changes: [], deletions, me: this.#owner.user }, now);
+    return summary;
   }
 
   /** Returns the changes of another tab without summaries that are older than those in memory. @param {Change[]} changes */
@@ -100,18 +145,28 @@ export class MessageStore extends MessageReader {
   async #begin(inputs, locked, { signal, more }) {
     const { data } = this;
     const update = await this.#prepare(inputs, locked);
-    const { conversations, changes, deletions, arrived } = update;
+    const { conversations, arrived } = update;
     const bases = [...conversations.keys()].map((conv) => data.tables.talks.get(conv));
-    const due = [...conversations.values()].filter(({ isLastDue }) => isLastDue);
-    await Promise.all(
-      due.map(({ summary }) => deriveLast(summary, { data, changes, deletions, me: this.#owner.user })),
-    );
+    const changes = await this.#derive(update);
     const { size } = locked;
     for (const conv of conversations.keys()) locked.add(conv);
     const isOvertaken = [...conversations.keys()].some((conv, i) => !isEqual(data.tables.talks.get(conv), bases[i]));
     if (signal?.aborted || data.isClosed || isOvertaken || (data.locks && locked.size > size)) return;
-    const all = [...changes, ...this.#summaryChanges(update), ...(more?.(arrived) ?? [])];
+    const all = [...changes, ...this.#summaryChanges(update, changes), ...(more?.(arrived) ?? [])];
     return { arrived, isStored: all.length ? data.commit(all, signal) : this.#afterRunningWrites(signal) };
+  }
+
+  /** Derives the last messages and the unread index. Returns the changes of all tables but the summaries. @param {Update} update */
+  async #derive({ conversations, changes, deletions }) {
+    const byConv = new Map([...conversations.keys()].map((conv) => [conv, /** @type {Change[]} */ ([])]));
+    for (const change of changes) byConv.get(conversationOf(change))?.push(change);
+    const derived = [...conversations].map(async ([conv, conversation]) => {
+      const state = { data: this.data, stored: this, changes: byConv.get(conv) ?? [], deletions, me: this.#owner.user };
+      const { summary, isLastDue } = conversation;
+      const [pages] = await Promise.all([indexUnread(conversation, state), isLastDue && deriveLast(summary, state)]);
+      return pages;
+    });
+    return [...changes, ...(await Promise.all(derived)).flat()];
   }
 
   /** Inputs that change nothing are safe only when the rows that they were compared with are stored. @param {AbortSignal} [signal] */
@@ -165,18 +220,23 @@ export class MessageStore extends MessageReader {
     this.#owner.reloaded?.([...new Set([...convs, ...this.conversations.filter(isChanged)])]);
   }
 
-  /** @param {Update} update @returns {Change[]} */
-  #summaryChanges({ conversations, changes }) {
+  /** @param {Update} update @param {Change[]} changes @returns {Change[]} */
+  #summaryChanges({ conversations }, changes) {
     const { tables, locks } = this.data;
-    const written = new Set(changes.map(({ key, row }) => row?.conv ?? [key].flat()[0]));
-    return [...conversations].flatMap(([conv, { base, summary, completeFrom }]) => {
+    const written = new Set(changes.map(conversationOf));
+    return [...conversations].flatMap(([conv, { base, summary, completeFrom, isOutdated }]) => {
       /** @type {Change[]} */
-      const own = [];
-      if (!isEqual(summary, base)) own.push({ table: "talks", key: conv, row: summary });
-      if (completeFrom !== this.completeFrom(conv)) own.push({ table: "floors", key: conv, row: completeFrom });
-      if (locks && (own.length || written.has(conv)))
-        own.push({ table: "revisions", key: conv, row: (tables.revisions.get(conv) ?? 0) + 1 });
+      const own = completeFrom === this.completeFrom(conv) ? [] : [{ table: "floors", key: conv, row: completeFrom }];
+      const isChanged = isOutdated || !isEqual(summary, base);
+      if (!isChanged && !own.length && !written.has(conv)) return [];
+      const revision = (tables.revisions.get(conv) ?? 0) + (locks ? 1 : 0);
+      if (locks) own.push({ table: "revisions", key: conv, row: revision });
+      if (isChanged || (locks && tables.talks.has(conv)))
+        own.unshift({ table: "talks", key: conv, row: { ...summary, indexedAt: revision } });
       return own;
     });
   }
 }
+
+/** @param {Change} change @returns {Conv} */
+const conversationOf = ({ table, key, row }) => (table === "deleted" ? row : (row?.conv ?? [key].flat()[0]));

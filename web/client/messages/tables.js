@@ -6,6 +6,7 @@
 // | `notes`     | conversation, ids      | relation, under the id of its target                      |           |
 // | `erasures`  | conversation, id       | erasure of a message that is not stored                   |           |
 // | `expiries`  | end, conversation, id  | disappearing message that still has its content           |           |
+// | `unread`    | conversation, first id | page of the entries for unread messages                   |           |
 // | `talks`     | conversation           | summary                                                   | yes       |
 // | `floors`    | conversation           | number `n` from which on all messages are stored          | yes       |
 // | `revisions` | conversation           | number of writes, by which a tab notices a missed one     | yes       |
@@ -24,7 +25,7 @@ import { END, placeOf, timeOf } from "../model/row.js";
 /**
  * Part of `Data` that the messages need.
  *
- * @typedef {Pick<Data, "store" | "tables" | "unstored" | "isClosed" | "idle" | "locks" | "indexChanges" | "commit" | "load"
+ * @typedef {Pick<Data, "store" | "side" | "tables" | "unstored" | "isClosed" | "idle" | "locks" | "indexChanges" | "commit" | "load"
  *   | "position" | "log" | "era" | "blocked">} Storage
  */
 
@@ -42,6 +43,7 @@ export const KEYS = {
     mid,
   ],
   erasures: (/** @type {Pick<Row, "conv" | "mid">} */ { conv, mid = "" }) => [conv, mid],
+  unread: (/** @type {Pick<Row, "conv" | "mid">} */ { conv, mid = "" }) => [conv, mid],
 };
 
 /** Returns a text whose order is that of the key. @param {Key} key */

@@ -1,6 +1,5 @@
 // Update: the changes of the stored rows that follow from some inputs. It reads only through its lookups, and has no effects.
 
-import { answeredIdOf, concerns } from "../model/concern.js";
 import { DELETE, deletionsIn, withCut } from "../model/deletion.js";
 import { expiredRanges, includes, union } from "../model/ranges.js";
 import { admits, forgotten, needsRole, rolesAfter, withRefusal, withRight } from "../model/roles.js";
@@ -12,7 +11,6 @@ import {
   isContent,
   isEdit,
   isErasable,
-  isMid,
   isSameEra,
   isShownReaction,
   isSilent,
@@ -21,27 +19,16 @@ import {
   timeOf,
   timeText,
 } from "../model/row.js";
-import { hasCarriedList, owedReadOf } from "../model/summary.js";
+import { isBeyondPastReads, owedReadOf } from "../model/summary.js";
 import { timerIn } from "../model/timer.js";
 import { confirmationOf } from "../outbox/rows.js";
 import { Deletions } from "./deletions.js";
 import { addGaps, fillGaps, followEarlyPages, followHistory, gapsOf, hasAllMessages, needsChanges } from "./gaps.js";
+import { endNodeCount, noteGone, noteLoaded } from "./node-count.js";
+import { withoutReleasedCounts } from "./released-counts.js";
 import { RowChanges, isEqual } from "./row-changes.js";
 import { compareWithTimer, takeSaved, takeState, takeTimer } from "./settings.js";
 import { purgeChange } from "./tables.js";
-import {
-  carryUnread,
-  countUnread,
-  countedUpToOf,
-  isBeyondPastReads,
-  markCarriedRead,
-  markRead,
-  uncountLogged,
-  uncountPage,
-  weighCarried,
-  weightOf,
-} from "./unread.js";
-import { markSeen, pruneUnseen, skipUnseen } from "./unseen.js";
 
 /** @import { Conv, Events } from "../rookery.js" */
 /** @import { Deletion } from "../model/deletion.js" */
@@ -53,7 +40,6 @@ import { markSeen, pruneUnseen, skipUnseen } from "./unseen.js";
 /** @import { Lookups } from "./lookups.js" */
 /** @import { MessageReader } from "./reader.js" */
 /** @import { Storage } from "./tables.js" */
-/** @import { Weight } from "./unread.js" */
 /** @typedef {"log" | "history" | "copy"} Source */
 /**
  * Conversation during an update.
@@ -62,10 +48,10 @@ import { markSeen, pruneUnseen, skipUnseen } from "./unseen.js";
  * @property {Summary} base Stored summary.
  * @property {Summary} summary Copy that the update changes.
  * @property {number} completeFrom
- * @property {Map<number, Weight>} weights Of the messages that this update has seen, by `seq`.
- * @property {Map<number, string>} replies Ids of the answered messages that are not stored, by the `seq` of the reply.
  * @property {boolean} [isLastDue] Whether the last message must be derived again.
- * @property {boolean} [isRecounted] Whether the unread messages were compared with the stored rows.
+ * @property {boolean} isOutdated Whether the unread index must be derived from all rows.
+ * @property {boolean} [isReadHere] Whether the user has read on this device. Only it knows which messages were passed unseen.
+ * @property {readonly string[] | "all"} [seen] Ids of messages that have been on the screen.
  */
 
 const NOT_FETCHED = { code: "gone", reasonCode: "not_fetched", message: "nobody fetched this message in time" };
@@ -124,13 +110,10 @@ export class Update {
     this.#rows = new RowChanges(lookups);
     this.#me = me;
     for (const input of inputs) this.#tolerate(() => this.#add(input));
-    for (const { summary, weights, replies } of this.conversations.values()) {
-      countUnread(summary, weights);
-      pruneUnseen(summary, weights, replies);
-    }
+    for (const { summary, completeFrom } of this.conversations.values()) endNodeCount(summary, completeFrom);
   }
 
-  /** Changes of all tables but the summaries. */
+  /** Changes of all tables but the summaries and the unread index. */
   get changes() {
     return this.#rows.all;
   }
@@ -159,7 +142,7 @@ export class Update {
     else if (input.type === "expiry") this.#expire(input.conv, input.mid, input.now);
     else if (input.type === "deletion") this.#delete(input.deletion);
     else if (input.type === "read") this.#readHere(input.conv, input.seq);
-    else if (input.type === "seen") markSeen(this.#conversation(input.conv).summary, input.seqs);
+    else if (input.type === "seen") this.#conversation(input.conv).seen = input.mids ?? "all";
     else if (input.type === "settings") takeSaved(this.#conversation(input.conv).summary, input);
     else if (input.type === "changeGap") this.#changeGap(input);
     else if (input.type === "gap") this.#gap(input);
@@ -175,15 +158,15 @@ export class Update {
     let conversation = this.conversations.get(conv);
     if (conversation) return conversation;
     if (typeof conv !== "string") throw new TypeError("no conversation");
-    const stored = this.#stored.summary(conv);
-    const base = { ...stored, countedUpTo: countedUpToOf(stored) };
-    const completeFrom = this.#stored.completeFrom(conv);
-    conversation = { base, summary: { ...base }, completeFrom, weights: new Map(), replies: new Map(base.replies) };
+    const base = this.#stored.summary(conv);
+    const isOutdated = this.#stored.isOutdated(conv);
+    const summary = isOutdated ? withoutReleasedCounts(base, this.#data.era) : { ...base };
+    conversation = { base, summary, completeFrom: this.#stored.completeFrom(conv), isOutdated };
     this.conversations.set(conv, conversation);
-    return conversation;
+    return isOutdated ? this.#changing(conv) : conversation;
   }
 
-  /** Returns a conversation whose last message can change. @param {Conv} conv */
+  /** Returns a conversation whose last message can change. @param {Conv} conv @returns {Conversation} */
   #changing(conv) {
     const conversation = this.#conversation(conv);
     if (conversation.isLastDue) return conversation;
@@ -216,7 +199,7 @@ export class Update {
     } else if (ev === "read") this.#readEvent(conv, seq, n);
     else if (ev === "group") this.#groupChange(d, n);
     else if (ev === "erased")
-      this.#erase(conv, mid, { isSilent: areGapsKnown && hasAllMessages(this.#conversation(conv).summary) });
+      this.#erase(conv, mid, { isSilent: areGapsKnown && hasAllMessages(this.#conversation(conv).summary) }, seq);
     else if (ev === "expired") {
       addExpired(this.#changing(conv).summary, [[seq - 1, seq]]);
       const row = this.#rows.find(conv, mid);
@@ -230,8 +213,6 @@ export class Update {
     if (to >= conversation.completeFrom) conversation.completeFrom = Math.min(from, conversation.completeFrom);
     followHistory(conversation.summary, this.#data.era, conversation.completeFrom, trimmed);
     followEarlyPages(conversation.summary, { from, to, earlyHead });
-    const present = rows.filter((row) => isSameEra(row, this.#data));
-    uncountPage(conversation.summary, { rows: present, from, to }, this.#me);
     // Newer pages can have had edits of the cleared messages.
     if (isCleared) this.#rows.put(purgeChange(conv));
     for (const row of rows) this.#tolerate(() => this.#row(row, "history"));
@@ -247,12 +228,10 @@ export class Update {
     addExpired(summary, expired);
     // The log can have brought the first messages since the list was read.
     if (!start || (this.#data.position && summary.at)) return;
-    const { at, last, completeFrom, ...count } = start;
-    Object.assign(summary, count, {
-      at: Math.max(summary.at, at),
-      countedUpTo: marks.received,
-      countedBefore: completeFrom,
-    });
+    const { at, last, deletedLast, unread: count, mayHaveGone, completeFrom } = start;
+    const { readUpTo: after, received: upTo } = marks;
+    const nodeCount = count ? { count, after, upTo, lacksUpTo: upTo, mayHaveGone } : undefined;
+    Object.assign(summary, { at: Math.max(summary.at, at), nodeCount }, deletedLast && { deletedLast });
     // The log begins here, whatever an interrupted start has stored.
     conversation.completeFrom = completeFrom ?? conversation.completeFrom;
     // No visible message follows the last one.
@@ -324,14 +303,13 @@ export class Update {
     const role = roleOf(row, this.#me);
     if (!role) return;
     const conversation = this.#conversation(row.conv);
-    if (source !== "copy" && isSameEra(row, this.#data) && hasReceivedSeq(row, this.#me))
+    // Everything from the first received message on is stored here.
+    if (source === "log" && conversation.completeFrom === Infinity) conversation.completeFrom = row.n ?? Infinity;
+    if (source !== "copy" && isSameEra(row, this.#data) && hasReceivedSeq(row, this.#me)) {
       conversation.summary.received = Math.max(conversation.summary.received, row.seq);
-    if (source === "log") {
-      // Everything from the first received message on is stored here.
-      if (conversation.completeFrom === Infinity) conversation.completeFrom = row.n ?? Infinity;
-      uncountLogged(conversation.summary, row, this.#me);
-      if (this.#stored.isRepetition(row)) this.#carryMarks(row, this.#data.era - 1, row.seq);
+      if ((row.n ?? 0) >= conversation.completeFrom) noteLoaded(conversation.summary, row.seq);
     }
+    if (source === "log" && this.#stored.isRepetition(row)) this.#carryMarks(row, this.#data.era - 1, row.seq);
     if (!row.change && !this.#judge(conversation.summary, row, source)) return;
     if (role === "message") this.#message(row, source);
     else if (role === "relation") this.#relation(withRight(conversation.summary.roles, row), source);
@@ -360,9 +338,7 @@ export class Update {
     const { summary } = this.#changing(incoming.conv);
     const { old, row } = this.#rows.mergeMessage(incoming);
     const hasMoved = this.#follow(old, row);
-    if (old && hasMoved && hasReceivedSeq(old, this.#me)) weighCarried(summary, old, "none");
-    this.#weigh(row);
-    this.#weighReplies(row);
+    if (row.erased) noteGone(summary, this.#me, row);
     // The purge needs the row to find the file and the encryption's copy.
     if (this.deletions.has(row)) return this.#rows.put(purgeChange(row.conv, row.mid));
     if (!isContent(row)) return;
@@ -429,7 +405,7 @@ export class Update {
     // The end of a membership does not bring a deleted conversation back.
     const isHidden = !summary.last && deletions.isRemoved(conv) && (!isAdded || deletions.has(row));
     if (!isHidden) summary.at = Math.max(summary.at, at);
-    markRead(summary, seq);
+    this.#read(conv, seq, false);
   }
 
   /** Returns the time under which the change of a group is stored. @param {Summary} summary @param {number} seq @param {number} at */
@@ -443,38 +419,6 @@ export class Update {
     return [timeOf(last.mid), timeOf(deletedLast), timeText(earliest)].sort()[2];
   }
 
-  /** Judges whether a message counts while it is not read. @param {Row} row */
-  #weigh(row) {
-    if (row.from === this.#me || !isContent(row) || row.n === 0) return;
-    const { summary, weights, replies } = this.#conversation(row.conv);
-    const isRepeated = isSameEra(row, this.#data) && this.#stored.isRepetition(row);
-    // A stored row of the present era can still be carried.
-    if (isRepeated) weighCarried(summary, { era: this.#data.era - 1, seq: row.seq }, "none");
-    // Without a list, `pastUnread` includes the repeated messages.
-    const isCounted = !this.deletions.has(row) && !(isRepeated && !hasCarriedList(summary));
-    const isPresent = isSameEra(row, this.#data);
-    // Pages of read messages need no further reads.
-    const isSettled = isPresent && row.seq <= summary.readUpTo && !summary.skipped?.includes(row.seq);
-    const target = isSettled ? undefined : answeredIdOf(row);
-    const answered = target && isMid(target) ? this.#rows.find(row.conv, target) : undefined;
-    const weight = isCounted ? weightOf(row, this.#me, this.#data, answered) : "none";
-    if (!isPresent) return weighCarried(summary, row, weight);
-    weights.set(row.seq, weight);
-    if (weight === "message" && target && isMid(target) && !answered) replies.set(row.seq, target);
-    else replies.delete(row.seq);
-  }
-
-  /** Judges the unread replies that were stored before their answered message. @param {Row} answered */
-  #weighReplies(answered) {
-    const { conv, mid } = answered;
-    const { weights, replies } = this.#conversation(conv);
-    for (const [seq, target] of replies) {
-      if (target !== mid) continue;
-      replies.delete(seq);
-      if (concerns({ conv, reply_to: target }, this.#me, answered)) weights.set(seq, "mention");
-    }
-  }
-
   // Removals
 
   /** @param {Conv} conv @param {string} mid @param {number} now */
@@ -485,11 +429,10 @@ export class Update {
     if (row && !row.erased && endOf(row) <= now && !this.deletions.has(row)) this.#erase(conv, mid);
   }
 
-  /** @param {Conv} conv @param {string} mid @param {Parameters<RowChanges["erase"]>[2]} [ifMissing] */
-  #erase(conv, mid, ifMissing) {
+  /** @param {Conv} conv @param {string} mid @param {Parameters<RowChanges["erase"]>[2]} [ifMissing] @param {number} [seq] */
+  #erase(conv, mid, ifMissing, seq) {
     const { summary } = this.#changing(conv);
-    const row = this.#rows.erase(conv, mid, ifMissing);
-    if (row) this.#weigh(row);
+    noteGone(summary, this.#me, this.#rows.erase(conv, mid, ifMissing) ?? (seq ? { seq } : undefined));
     if (summary.reaction?.mid === mid) summary.reaction = undefined;
   }
 
@@ -526,10 +469,7 @@ export class Update {
     const conversation = this.#changing(conv);
     const { summary } = conversation;
     const { deletions } = this;
-    const row = mid && this.#rows.find(conv, mid);
-    if (row) this.#weigh(row);
-    else if (mid) this.#uncountMissing(conversation);
-    if (mid) summary.isEstimate = true;
+    if (mid || isCut) noteGone(summary, this.#me, mid ? this.#rows.find(conv, mid) : undefined);
     if (summary.reaction && deletions.mayHave(summary.reaction.mid, conv)) summary.reaction = undefined;
     if (summary.last && deletions.has(summary.last)) {
       summary.deletedLast = [summary.deletedLast ?? "", summary.last.mid ?? ""].sort()[1];
@@ -538,24 +478,8 @@ export class Update {
     const cut = isCut && deletions.presentCut(conv);
     if (!cut) return;
     this.#read(conv, Math.min(cut.seq, summary.received), true);
-    summary.skipped &&= summary.skipped.filter((seq) => seq > cut.seq);
     // The conversation with oneself also has the settings of all others.
     if (conversation.completeFrom <= cut.n + 1 && conv !== `u:${this.#me}`) conversation.completeFrom = 0;
-  }
-
-  /**
-   * Takes messages without a row out of the unread ones. In a full store, a purge removes a row before its deletion is
-   * stored, and the tab can close in between.
-   *
-   * @param {Conversation} conversation
-   */
-  #uncountMissing(conversation) {
-    // A row that was not read yet only seems to be missing.
-    if (conversation.isRecounted || !this.#lookups.isComplete) return;
-    conversation.isRecounted = true;
-    const { base, weights } = conversation;
-    const stored = new Set(this.#lookups.received(base.conv, base.recent, this.#me).map(({ seq }) => seq));
-    for (const seq of base.recent) if (!stored.has(seq) && !weights.has(seq)) weights.set(seq, "none");
   }
 
   // Marks
@@ -565,17 +489,17 @@ export class Update {
     this.#read(conv, seq, n > this.#data.log.head || isBeyondPastReads(this.#conversation(conv).summary, seq));
   }
 
-  /** Only this device knows which messages the user has passed unseen. @param {Conv} conv @param {number} seq */
+  /** @param {Conv} conv @param {number} seq */
   #readHere(conv, seq) {
-    skipUnseen(this.#conversation(conv).summary, seq);
+    this.#conversation(conv).isReadHere = true;
     this.#read(conv, seq, true);
   }
 
   /** @param {Conv} conv @param {number} seq @param {boolean} isNew Whether the user has read in the present era, and thus all of the earlier ones. */
   #read(conv, seq, isNew) {
     const { summary } = this.#conversation(conv);
-    markRead(summary, seq);
-    if (isNew) markCarriedRead(summary);
+    summary.readUpTo = Math.max(summary.readUpTo, seq);
+    if (isNew && summary.past) summary.readEra = this.#data.era;
   }
 
   /** Returns whether a row has moved to the present era. It then keeps its marks. @param {Row | undefined} old @param {Row} row */
@@ -604,22 +528,15 @@ export class Update {
   /** Drops all positions of the present log, and no message. @param {EraEnd} end */
   #endEra({ conv, at, stateAt, unreported = 0 }) {
     const conversation = this.#conversation(conv);
-    const { summary, weights } = conversation;
-    // The new log repeats the messages of the cluster's count. Of the lost ones, the list of the nodes has brought the last.
-    // The stored row has the mentions without those of edits.
-    if (summary.unread && summary.last) this.#weigh(this.#rows.find(conv, summary.last.mid ?? "") ?? summary.last);
-    summary.countedUpTo = 0;
-    countUnread(summary, weights);
-    weights.clear();
-    carryUnread(summary, this.#data.era);
-    const { readUpTo, delivered, read, expired, past, state } = summary;
-    const marks = { readUpTo, unreported: Math.max(unreported, owedReadOf(summary)) || undefined, delivered, read };
+    const { summary } = conversation;
+    const { received, readUpTo, delivered, read, expired, past, state } = summary;
+    const owed = Math.max(unreported, owedReadOf(summary)) || undefined;
+    const marks = { received, readUpTo, unreported: owed, delivered, read };
     Object.assign(
       summary,
       { past: { ...past, [this.#data.era]: { at: Math.max(at, summary.at), ...marks, expired } } },
-      { unread: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0 },
-      { mentions: undefined, expired: undefined, unloaded: undefined, uncheckedAfter: undefined, owedRead: undefined },
-      { skipped: undefined },
+      { received: 0, readUpTo: 0, delivered: 0, read: 0 },
+      { expired: undefined, unloaded: undefined, uncheckedAfter: undefined, owedRead: undefined },
       summary.roles && { roles: forgotten(summary.roles) },
       state && { state: { ...state, seq: 0 }, stateAt: summary.stateAt ?? stateAt },
     );

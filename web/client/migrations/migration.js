@@ -5,6 +5,7 @@
 import { deriveSummaries } from "./1-summaries.js";
 import { purgeErasedEdits } from "./2-erased-edits.js";
 import { indexExpiries } from "./3-expiries.js";
+import { indexUnreadMessages } from "./4-unread.js";
 
 /** @import { MessageStore } from "../messages/store.js" */
 /** @import { Storage } from "../messages/tables.js" */
@@ -18,10 +19,12 @@ const STEPS = {
   expiriesIndexed: indexExpiries,
 };
 
-/** Runs the steps that have no mark. @param {MessageStore} messages @param {Storage} data @param {AbortSignal} signal */
+/** Runs the steps that are not marked as done. @param {MessageStore} messages @param {Storage} data @param {AbortSignal} signal */
 export async function migrate(messages, data, signal) {
   // A new store has nothing to convert.
   const isEmpty = !messages.conversations.length;
+  // This step compares the position, so it begins before the socket moves that.
+  await indexUnreadMessages({ messages, data, signal });
   /** @type {Change[]} */
   const changes = [];
   for (const [key, step] of Object.entries(STEPS)) {

@@ -126,10 +126,10 @@ export const isChange = (row) => row.kind === ".state" || (isSilent(row) && !!ro
 /** Whether a row waits for its content. @param {Row} row */
 export const isUnreadable = ({ kind }) => kind === "mls" || kind === ".mls";
 
-/** Whether an erasure counts for a row. Nobody can hide the change of a setting. @param {Row} row */
+/** Whether an erasure counts for a row. Nobody can hide the change of a setting. @param {Pick<Row, "kind" | "change">} row */
 export const isErasable = ({ kind, change }) => kind !== TIMER && !change;
 
-/** Returns the cluster's time at which a message disappears, or infinity. @param {Row} row */
+/** Returns the cluster's time at which a message disappears, or infinity. @param {Pick<Row, "at" | "ttl_s" | "kind" | "change">} row */
 export const endOf = (row) => (row.ttl_s && isErasable(row) ? row.at + row.ttl_s * 1_000 : Infinity);
 
 /** Returns a message without its content. By `ttl_s`, a message that has disappeared differs from a deleted one. @param {Row} row @returns {Row} */

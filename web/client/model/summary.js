@@ -5,29 +5,29 @@
 /** @import { Roles } from "./roles.js" */
 /** @import { Row } from "./row.js" */
 /** @import { Timer } from "./timer.js" */
+/** @import { PageHead } from "./unread.js" */
 
 /**
- * State of a conversation, which the list shows without a read. `last`, `recent` and `mentions` are derived from the
- * stored messages.
+ * State of a conversation, which the list shows without a read. `last` and `unreadPages` are derived from the stored
+ * messages.
  *
- * @typedef {object} Summary
+ * @typedef {SummaryFields & ReleasedCounts} Summary
+ */
+/**
+ * @typedef {object} SummaryFields
  * @property {Conv} conv
  * @property {number} at Time of the newest message. 0 for a conversation that is not in the list.
  * @property {string} [title]
- * @property {Row} [last] Newest message, with its edits.
+ * @property {Row} [last] Newest message that has not disappeared, with its edits.
  * @property {Conversation["reaction"]} [reaction] Newest reaction of another user to a message of this one.
- * @property {string} [deletedLast] Largest `mid` that `last` had when the user deleted it.
- * @property {number} unread Unread messages up to `countedUpTo`, which only the cluster has counted.
- * @property {number} [countedUpTo] Newest `seq` for which `unread` counts. It falls with each page of the history.
- * @property {number} [countedBefore] Number `n` before which these messages lie. Default: unknown.
- * @property {boolean} [isEstimate] Whether `unread` can include read or deleted messages.
- * @property {number[]} recent `seq` of all other unread messages, ascending.
- * @property {number[]} [mentions] `seq` of those that concern the user: see `concern.js`.
- * @property {number[]} [seen] `seq` of the `mentions` that have been on the screen.
- * @property {number[]} [skipped] `seq` of read messages that concern the user, and have not been on the screen. Ascending.
- * @property {[seq: number, answered: string][]} [replies] Unread replies to messages that are not stored.
+ * @property {string} [deletedLast] Largest `mid` of a last message that the user has deleted, or that has disappeared.
+ * @property {[after: string, upTo: string]} [gone] Places between which no message remains, so that the search for `last` skips them.
+ * @property {PageHead[]} [unreadPages] Heads of the pages of the unread index, in their order.
+ * @property {number} [indexedAt] Revision of the conversation to which the index belongs.
+ * @property {NodeCount} [nodeCount]
  * @property {number} received Newest `seq` from the others.
  * @property {number} readUpTo Newest `seq` that the user has read.
+ * @property {number} [readEra] Newest era in which the user has read. All messages of earlier ones are read.
  * @property {number} [owedRead] Newest repeated `seq` that an unconfirmed read report of an earlier era has covered.
  * @property {number} delivered Newest own `seq` that reached the others.
  * @property {number} read Newest own `seq` that the others have read.
@@ -45,17 +45,37 @@
  * @property {{ by: string, seq: number, at: number }} [joined] Last addition of the user to the group.
  * @property {Roles} [roles] Of a group.
  * @property {Past} [past] Positions in earlier eras.
- * @property {number} [pastUnread] Number of unread messages that are still in an earlier era.
- * @property {{ into: number, messages: Carried[] }} [carried] List of these messages, made at the start of the era `into`.
+ * @property {number} [countedBefore] Stored by releases up to 0.7.0 on a new device: number `n` before which the history was not loaded.
  */
 
-/** Unread message of an earlier era. @typedef {{ era: number, seq: number, isMention: boolean }} Carried */
+/**
+ * Nodes' count of the unread messages with a `seq` in (`after`, `upTo`]. `lacksUpTo`: newest one that the device can lack.
+ * `mayHaveGone`: some can be erased or deleted.
+ *
+ * @typedef {{ count: number, after: number, upTo: number, lacksUpTo: number, mayHaveGone?: boolean }} NodeCount
+ */
+
+/**
+ * Counters of releases up to 0.7.0, which `messages/released-counts.js` converts.
+ *
+ * @typedef {object} ReleasedCounts
+ * @property {number} unread Nodes' count. 0 after the conversion, because 0.7.0 needs the field.
+ * @property {number[]} recent `seq` of the other unread messages. Empty after the conversion, for the same reason.
+ * @property {number} [countedUpTo] Newest `seq` in the nodes' count.
+ * @property {boolean} [isEstimate]
+ * @property {number[]} [mentions]
+ * @property {number[]} [seen]
+ * @property {number[]} [skipped]
+ * @property {unknown} [replies]
+ * @property {number} [pastUnread] Number of unread messages of earlier eras.
+ * @property {{ messages: { era: number }[] }} [carried] List of these messages.
+ */
 
 /**
  * Last positions of a conversation in each earlier era. `at`: time of its newest message or change then.
  * `unreported`: `seq` in the read report that no node had confirmed.
  *
- * @typedef {Record<number, { at: number, readUpTo: number, unreported?: number, delivered: number, read: number, expired?: Range[] } | undefined>} Past
+ * @typedef {Record<number, { at: number, received?: number, readUpTo: number, unreported?: number, delivered: number, read: number, expired?: Range[] } | undefined>} Past
  */
 
 /** @param {Conv} conv @returns {Summary} */
@@ -70,27 +90,23 @@ export const emptySummary = (conv) => ({
   read: 0,
 });
 
-/** Returns the number of unread messages. @param {Summary} summary */
-export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.length + pastUnread;
+/** Returns the sum of a figure over the unread index. @param {Summary} summary @param {"count" | "earlier" | "mentions" | "unseen" | "replies"} figure */
+export const totalOf = ({ unreadPages = [] }, figure) => unreadPages.reduce((sum, head) => sum + head[figure], 0);
+
+/** Returns the number of unread messages, even of a summary that is not converted yet. @param {Summary} summary */
+export function unreadOf(summary) {
+  const { nodeCount, unread, recent, pastUnread = 0 } = summary;
+  return (nodeCount?.count ?? 0) + totalOf(summary, "count") + unread + recent.length + pastUnread;
+}
+
+/** Whether an unread message concerns the user. @param {Summary} summary */
+export const isMentioned = (summary) => totalOf(summary, "mentions") > 0;
+
+/** Returns the id of the oldest unread message that is stored. @param {Summary} summary */
+export const firstUnreadOf = ({ unreadPages }) => unreadPages?.find((head) => head.firstUnread)?.firstUnread;
 
 /** Returns `owedRead`, or 0. The stored field can be from an earlier era. @param {Summary} summary */
 export const owedReadOf = ({ owedRead = 0, readUpTo }) => Math.min(owedRead, readUpTo);
 
-/** Whether the present era has begun with a list of the unread messages. Releases up to 0.6.0 make none. @param {Summary} summary */
-export const hasCarriedList = ({ carried, past }) => !!carried && !past?.[carried.into];
-
-/** Returns the unread messages of earlier eras. The stored list counts only with `pastUnread`. @param {Summary} summary */
-export const carriedOf = (summary) =>
-  (summary.pastUnread && hasCarriedList(summary) && summary.carried?.messages) || [];
-
-/** Whether an unread message concerns the user. @param {Summary} summary */
-export const isMentioned = (summary) =>
-  summary.mentions?.some((seq) => summary.recent.includes(seq)) ||
-  carriedOf(summary).some(({ isMention }) => isMention);
-
-/** Returns the `seq` of the messages that concern the user and have not been on the screen, ascending. @param {Summary} summary */
-export const unseenOf = ({ skipped = [], mentions = [], seen = [], readUpTo }) => [
-  // Higher numbers are from an earlier era.
-  ...skipped.filter((seq) => seq <= readUpTo),
-  ...mentions.filter((seq) => seq > readUpTo && !seen.includes(seq)),
-];
+/** Whether a read position lies beyond those of all earlier eras, so that it repeats none of them. @param {Summary} summary @param {number} seq */
+export const isBeyondPastReads = ({ past = {} }, seq) => Object.values(past).every((era) => seq > (era?.readUpTo ?? 0));

@@ -1,6 +1,6 @@
 // Read reports: rows of the outbox that say up to which message the user has read. Runs in the tab with the socket.
 
-import { owedReadOf } from "../model/summary.js";
+import { owedReadOf, totalOf } from "../model/summary.js";
 import { changeOf, removalOf, reportOf } from "./rows.js";
 
 /** @import { Rules } from "../rules/rules.js" */
@@ -23,7 +23,7 @@ export function sendReport({ data, messages, requests }, wire, row, signal) {
 /** Adds the reports that a restore has left unconfirmed, with the numbers of the new log. @param {TabHost} chat @param {AbortSignal} [signal] */
 export async function reportOwedReads({ data, messages }, signal) {
   // A report would also mark the lost messages as read.
-  const owing = messages.summaries.filter((summary) => owedReadOf(summary) && !summary.pastUnread);
+  const owing = messages.summaries.filter((summary) => owedReadOf(summary) && !totalOf(summary, "earlier"));
   for (const { conv } of owing) {
     const more = () => [changeOf(reportOf(data, conv, owedReadOf(messages.summary(conv))))];
     await messages.ingest([{ type: "duties", conv, duties: { owedRead: undefined } }], { signal, more });

@@ -1,6 +1,7 @@
 // List completion: loads the pages of the history without which the list of conversations could be wrong. On a new device,
 // it has only the nodes' last message and count. Runs in the tab with the socket.
 
+import { isNodeCountOutdated } from "../messages/node-count.js";
 import { isSameEra, isUnreadable } from "../model/row.js";
 import { PAGE_MAX } from "./history.js";
 
@@ -9,14 +10,16 @@ import { PAGE_MAX } from "./history.js";
 /** @import { History } from "./history.js" */
 /** @import { Host } from "./host.js" */
 
-/** Number of unread messages up to which an estimate is made exact. */
-const UNREAD_MAX = 1_000;
+/** Number of pages in which a conversation's last remaining message is looked for, after each start. */
+const SEARCHED_MAX = 10;
 
 export class ListCompletion {
   #host;
   #signal;
   /** Conversations to check, with whether their last message may lack an edit. @type {Map<Conv, boolean>} */
   #due = new Map();
+  /** Number of such pages so far. @type {Map<Conv, number>} */
+  #searched = new Map();
   #isRunning = false;
 
   /** @param {Pick<Host, "user" | "data" | "messages"> & { history: History }} host @param {AbortSignal} signal */
@@ -55,17 +58,20 @@ export class ListCompletion {
   async #complete(conv, withEdits) {
     const { data, messages, history } = this.#host;
     const summary = messages.summary(conv);
-    const { last, deletedLast = "", unread, isEstimate, countedBefore = Infinity, uncheckedAfter } = summary;
+    const { last, deletedLast = "", uncheckedAfter } = summary;
     const completeFrom = messages.completeFrom(conv);
     const fetchBefore = (/** @type {number} */ before) =>
       history.fetch(conv, { ...(before < Infinity && { before }), limit: PAGE_MAX });
     const isLastSure = !completeFrom || (last && (!isSameEra(last, data) || (last.n ?? Infinity) >= completeFrom));
     if (uncheckedAfter !== undefined && data.position)
       await history.fetch(conv, { after: uncheckedAfter, limit: PAGE_MAX });
-    else if (isEstimate && unread <= UNREAD_MAX) await fetchBefore(countedBefore);
+    else if (isNodeCountOutdated(summary)) await fetchBefore(completeFrom);
     else if (isLastSure) return;
-    else if (deletedLast > (last?.mid ?? "")) await fetchBefore(completeFrom);
-    else if (withEdits && this.#mayHaveEdit(summary)) {
+    else if (deletedLast > (last?.mid ?? "")) {
+      const searched = this.#searched.get(conv) ?? 0;
+      if (searched < SEARCHED_MAX) await fetchBefore(completeFrom);
+      this.#searched.set(conv, searched + 1);
+    } else if (withEdits && this.#mayHaveEdit(summary)) {
       /** @type {number | undefined} */
       let after = (last?.n ?? 1) - 1;
       while (after !== undefined && !this.#signal.aborted)

@@ -48,9 +48,9 @@ export async function loadConversations(host) {
       const input = listedOf(entry, deletions);
       if (!isFirst && messages.summary(conv).at) return input;
       const first = startOf(entry, at, data.era, deletions);
-      // The cluster also counts the messages that the user has deleted.
-      const isEstimate = withDeletions.has(conv);
-      return { ...input, start: { ...first, isEstimate, ...(isFirst && conv !== `u:${user}` && { completeFrom }) } };
+      // The cluster also counts the messages that are deleted or have disappeared.
+      const mayHaveGone = !isFirst || withDeletions.has(conv) || !!entry.last?.ttl_s;
+      return { ...input, start: { ...first, mayHaveGone, ...(isFirst && conv !== `u:${user}` && { completeFrom }) } };
     });
     await host.unseal(inputs.flatMap((input) => input.start?.last ?? []));
     // The encryption takes an old erased message for the trace of a story, which is never the last one.

@@ -7,7 +7,8 @@ import { concerns } from "../model/concern.js";
 import { contentFieldsIn, outboxFieldsOf } from "../model/content-fields.js";
 import { project } from "../model/projection.js";
 import { timeText } from "../model/row.js";
-import { isMentioned, unseenOf } from "../model/summary.js";
+import { isMentioned, totalOf } from "../model/summary.js";
+import { isUnseen } from "../model/unread.js";
 import { storedMessages } from "./stored-messages.js";
 
 const conv = "g:lake";
@@ -35,13 +36,19 @@ test("a mention and a reply in a group concern the user, and no silent message d
 /** Returns a store with some rows, and functions for the user's actions. */
 async function storeWith(...rows) {
   const stored = storedMessages();
-  const { messages } = stored;
+  const { data, messages } = stored;
   await stored.receive(...rows);
   return {
     ...stored,
-    unseen: () => unseenOf(messages.summary(conv)),
+    async unseen() {
+      const summary = messages.summary(conv);
+      const pages = await data.store.read("unread", { from: "", to: "~" });
+      const unseen = pages.flatMap(({ entries }) => entries).filter((entry) => isUnseen(entry, summary, data.era));
+      assert.deepEqual([totalOf(summary, "unseen"), await messages.firstUnseen(conv)], [unseen.length, unseen[0]?.mid]);
+      return unseen.map(({ seq }) => seq);
+    },
     read: (seq) => messages.ingest([{ type: "read", conv, seq }]),
-    see: (...seqs) => messages.ingest([{ type: "seen", conv, seqs }]),
+    see: (...seqs) => messages.ingest([{ type: "seen", conv, mids: seqs.map((seq) => rowOf(seq).mid) }]),
   };
 }
 
@@ -51,9 +58,9 @@ test("a reply marks the chat, whether it is stored before or after the answered 
   for (const pages of [[[own, ...others, answer]], [[answer, ...others, own]], [[answer], others, [own]]]) {
     const { messages, unseen } = await storeWith();
     for (const rows of pages) await messages.ingest([{ type: "page", conv, rows }]);
-    assert.deepEqual(unseen(), [5]);
+    assert.deepEqual(await unseen(), [5]);
     assert.ok(isMentioned(messages.summary(conv)));
-    assert.equal(messages.summary(conv).replies, undefined);
+    assert.ok(!(await messages.unknownAnswered(conv)).includes(own.mid));
   }
 });
 
@@ -65,7 +72,7 @@ test("nodes are asked once for the author of an answered message that is not sto
   await Promise.all([authors.load(conv), authors.load(conv)]);
   await authors.load(conv);
   assert.deepEqual(
-    [asked.sort(), unseen()],
+    [asked.sort(), await unseen()],
     [
       [own.mid, rowOf(2).mid],
       [3, 4],
@@ -80,20 +87,22 @@ test("messages that the user has passed stay unseen until they are seen or gone"
   await read(8);
   await event("read", { conv, seq: 8 }, 9);
   await messages.ingest([{ type: "page", conv, rows }]);
-  assert.deepEqual(unseen(), [2, 4, 5, 6, 7]);
+  assert.deepEqual(await unseen(), [2, 4, 5, 6, 7]);
   assert.ok(!isMentioned(messages.summary(conv)));
   await see(4);
   await event("erased", { conv, mid: rows[4].mid }, 10);
   await messages.ingest([{ type: "deletion", deletion: { conv, mid: rows[5].mid } }]);
-  assert.deepEqual(unseen(), [2, 7]);
+  assert.deepEqual(await unseen(), [2, 7]);
   await messages.ingest([{ type: "era", conv, at: 0, stateAt: 0 }]);
-  assert.deepEqual(unseen(), []);
+  assert.deepEqual(await unseen(), [2, 7]);
+  await messages.ingest([{ type: "seen", conv }]);
+  assert.equal(messages.summary(conv).unreadPages, undefined);
 });
 
 test("messages that were read on another device are seen", async () => {
   const { event, unseen } = await storeWith(rowOf(1, mention), rowOf(2, mention));
   await event("read", { conv, seq: 1 }, 3);
-  assert.deepEqual(unseen(), [2]);
+  assert.deepEqual(await unseen(), [2]);
 });
 
 test("an edit replaces the mentions of a text if it has a list, and marks no chat", async () => {
@@ -105,7 +114,7 @@ test("an edit replaces the mentions of a text if it has a list, and marks no cha
   assert.deepEqual(mentionsAfter(edit(2, { client: { mentions: [] } })), []);
   assert.deepEqual(mentionsAfter(edit(2, { ...mention, from: "eve" })), ["cem"]);
   const { messages, unseen } = await storeWith(text, edit(2, mention));
-  assert.deepEqual([messages.summary(conv).last.client, unseen()], [{ mentions: ["ann"], album: "a" }, []]);
+  assert.deepEqual([messages.summary(conv).last.client, await unseen()], [{ mentions: ["ann"], album: "a" }, []]);
 });
 
 test("the quote of a private reply has only a group and an id, and outlasts an edit", () => {

@@ -53,6 +53,17 @@ for (const unread of [10, 176, 300, 3_000]) {
   });
 }
 
+test("a conversation opens at its first unread message, even if many erased ones follow it", async () => {
+  const talk = talkOf(400, 300);
+  const { history, messages } = talk.chat;
+  for (const before of [401, 201]) await history.fetch(conv, { before, limit: 200 });
+  await messages.ingest(
+    numbers(400).flatMap((n) => (n > 100 && n !== 102 ? { type: "erasure", conv, mid: midOf(n) } : [])),
+  );
+  await open(talk);
+  assert.equal(talk.firstUnread.value.body, "102");
+});
+
 test("the loaded part of the unread messages is shown when the connection ends", async () => {
   const talk = talkOf(600, 500, 1);
   await open(talk);

@@ -266,6 +266,6 @@ test("the list hides a preview that disappears without a connection, and the sto
   const { mid } = await say("secret", { ttl_s: 60 });
   assert.equal(chat.conversations.value[0].last.body, "secret");
   t.mock.timers.tick(61_000);
-  assert.equal(chat.conversations.value[0].last.body, "");
+  assert.equal(chat.conversations.value[0].last, undefined);
   assert.equal((await chat.messages.find(conv, mid)).body, "secret");
 });

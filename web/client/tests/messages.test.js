@@ -194,7 +194,8 @@ test("unread messages are counted after each kind of event", async () => {
     );
   assert.equal(count(), 5);
   for (const [seq, expected] of [
-    [3, 3],
+    // The nodes' count stays until its messages are loaded.
+    [3, 5],
     [5, 1],
     [7, 0],
   ]) {

@@ -3,13 +3,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
+import { isNodeCountOutdated } from "../messages/node-count.js";
 import { migrate } from "../migrations/migration.js";
 import { placeOf, timeText } from "../model/row.js";
-import { emptySummary, isMentioned, unreadOf } from "../model/summary.js";
+import { emptySummary, firstUnreadOf, isMentioned, unreadOf } from "../model/summary.js";
 import { reportOwedReads } from "../outbox/read-reports.js";
 import { unreportedRead } from "../outbox/rows.js";
 import { History } from "../sources/history.js";
 import { ListCompletion } from "../sources/list-completion.js";
+import { ShownSummaries } from "../views/shown-summaries.js";
 import { storedMessages } from "./stored-messages.js";
 
 const conv = "g:lake";
@@ -39,7 +41,7 @@ test("an erasure counts for a message that arrives after it, and for its edit", 
   assert.deepEqual([...data.tables.purges.values()], [{ conv, mid: row.mid, cause: "erased" }]);
 });
 
-test("the badge of 0.4.0 stays right when older pages are loaded, and becomes exact with the newest", async () => {
+test("the badge of 0.4.0 stays, and becomes exact with an older page", async () => {
   const { data, messages, event } = storedMessages();
   const rows = [1, 2, 3, 4, 5, 6].map((n) => rowOf(n));
   const summary = { ...emptySummary(conv), at: 1, unread: 3, received: 6, readUpTo: 3, last: rows[5] };
@@ -49,10 +51,10 @@ test("the badge of 0.4.0 stays right when older pages are loaded, and becomes ex
   ];
   await data.commit([...stored, ...rows.slice(2).map(changeOf)]);
   await event("read", { conv, seq: 4 }, 7);
+  assert.equal(unreadOf(messages.summary(conv)), 3);
   await messages.ingest([{ type: "page", conv, rows: rows.slice(0, 2), from: 0, to: 3 }]);
   assert.equal(unreadOf(messages.summary(conv)), 2);
-  await messages.ingest([{ type: "page", conv, rows, from: 0 }]);
-  assert.deepEqual([messages.summary(conv).unread, messages.summary(conv).recent], [0, [5, 6]]);
+  assert.deepEqual([messages.summary(conv).unread, messages.summary(conv).recent], [0, []]);
 });
 
 test("the last message that 0.4.0 had only in its list is stored, and gets its edit", async () => {
@@ -93,7 +95,7 @@ test("repeated and lost messages count once over two restores, with their mentio
   assert.deepEqual(badge(), [4, true]);
   await event("erased", { conv, mid: rows[2].mid }, 3);
   await messages.ingest([{ type: "deletion", deletion: { conv, mid: rows[3].mid } }]);
-  assert.deepEqual(badge(), [3, false]);
+  assert.deepEqual(badge(), [2, false]);
 });
 
 test("a lost message stays unread after a repeated read, and not after a new one", async () => {
@@ -110,10 +112,13 @@ test("a lost message stays unread after a repeated read, and not after a new one
 });
 
 test("a badge that 0.6.0 has carried over a restore counts no repeated message twice", async () => {
-  const { data, messages, receive, restore, badge } = await beforeRestore(rowOf(1), rowOf(2));
+  const { data, receive, restore, badge } = await beforeRestore(rowOf(1), rowOf(2));
   await restore(1);
-  const { carried, ...released } = messages.summary(conv);
-  await data.commit([{ table: "talks", key: conv, row: released }]);
+  const past = { 0: { at: 2_000, readUpTo: 0, delivered: 0, read: 0 } };
+  await data.commit([
+    { table: "talks", key: conv, row: { ...emptySummary(conv), at: 2_000, past, pastUnread: 2 } },
+    { table: "unread", key: [conv, rowOf(1).mid] },
+  ]);
   await receive(rowOf(1));
   assert.deepEqual(badge(), [2, false]);
 });
@@ -153,12 +158,111 @@ test("a deleted message leaves the badge even if a purge has removed its row fir
   assert.deepEqual(badge(), [299, false]);
 });
 
+test("the marks of 0.7.0 for seen and skipped mentions are converted", async () => {
+  const { data, messages } = storedMessages();
+  const rows = Array.from({ length: 60 }, (_, i) => rowOf(i + 1, mention));
+  const counts = { received: 60, readUpTo: 58, countedUpTo: 0, recent: [59, 60], mentions: [59, 60] };
+  const summary = { ...emptySummary(conv), at: 1, ...counts, seen: [59], skipped: [2] };
+  await data.commit([{ table: "talks", key: conv, row: summary }, ...rows.map(changeOf)]);
+  await migrate(messages, data, new AbortController().signal);
+  for (const { mid } of [rows[1], rows[59]]) {
+    assert.equal(await messages.firstUnseen(conv), mid);
+    await messages.ingest([{ type: "seen", conv, mids: [mid] }]);
+  }
+  assert.deepEqual([await messages.firstUnseen(conv), unreadOf(messages.summary(conv))], [undefined, 2]);
+});
+
+test("in a store without locks, the index is derived again only after a release has moved the position", async (t) => {
+  const { data, messages, badge } = await beforeRestore(rowOf(1, mention), rowOf(2));
+  const restart = () => data.load().then(() => migrate(messages, data, new AbortController().signal));
+  await restart();
+  await data.commit([{ table: "self", key: "position", row: { n: 2, epoch: "e" } }]);
+  const write = t.mock.method(data.store, "write").mock;
+  await restart();
+  assert.equal(write.callCount(), 0);
+  const position = { table: "self", key: "position", row: ["position", { n: 3, epoch: "e" }] };
+  await data.store.write([changeOf(rowOf(1, { erased: true })), position]);
+  await restart();
+  assert.deepEqual(badge(), [1, false]);
+});
+
+test("thousands of unread messages count once in any order, and a new one rewrites one page", async (t) => {
+  const rows = Array.from({ length: 2_000 }, (_, i) => rowOf(i + 1, i === 700 && mention));
+  const { data, messages, event, receive, badge } = await beforeRestore();
+  for (const part of [rows.filter(({ n }) => n % 3), rows.slice(0, 900), rows])
+    await messages.ingest([{ type: "page", conv, rows: part }]);
+  const write = t.mock.method(data.store, "write").mock;
+  await receive(rowOf(2_001));
+  const written = write.calls.flatMap(({ arguments: [changes] }) => changes.flatMap(({ row }) => row?.entries ?? []));
+  assert.ok(written.length <= 201);
+  await event("read", { conv, seq: 650 }, 2_002);
+  assert.deepEqual([badge(), firstUnreadOf(messages.summary(conv))], [[1_351, true], rows[650].mid]);
+  await event("erased", { conv, mid: rows[700].mid }, 2_003);
+  assert.deepEqual(badge(), [1_350, false]);
+  const entries = await messages.unreadAmong(conv, [rows[649], rows[650], rows[700], rows[1_999]]);
+  assert.deepEqual(entries.map(Boolean), [false, true, false, true]);
+  await event("read", { conv, seq: 2_001 }, 2_004);
+  assert.deepEqual(await data.store.read("unread", { from: "", to: "~" }), []);
+});
+
+test("the search for the last remaining message reads disappeared ones only once", async (t) => {
+  const { data, messages, event, receive } = await beforeRestore();
+  const gone = Array.from({ length: 1_000 }, (_, i) => rowOf(i + 3, { ttl_s: 5, erased: true }));
+  await messages.ingest([{ type: "page", conv, rows: [rowOf(1), ...gone] }]);
+  await receive(rowOf(2_000, { ttl_s: 5 }));
+  const read = t.mock.method(data.store, "read").mock;
+  await event("erased", { conv, mid: rowOf(2_000).mid }, 2_001);
+  assert.ok((await Promise.all(read.calls.map(({ result }) => result))).flat().length < 20);
+  assert.equal(messages.summary(conv).last.body, "1");
+  await messages.ingest([{ type: "copy", row: rowOf(2) }]);
+  assert.equal(messages.summary(conv).last.body, "2");
+});
+
+test("without a connection, a message leaves the badge and the preview when its time is over", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: 5_000 });
+  const timed = [rowOf(2, { ttl_s: 60 }), rowOf(3, { ttl_s: 10, ...mention })];
+  const { data, messages } = await beforeRestore(rowOf(1), ...timed);
+  const shownAt = async (now) => {
+    t.mock.timers.setTime(now);
+    await new Promise((resolve) => {
+      changed = resolve;
+      summaries.get(conv);
+    });
+    const summary = summaries.get(conv);
+    return [unreadOf(summary), isMentioned(summary), summary.last.body, summaries.nextEnd(conv)];
+  };
+  let changed;
+  const summaries = new ShownSummaries({ data, messages }, () => changed());
+  assert.equal(summaries.nextEnd(conv), 13_000);
+  assert.deepEqual(await shownAt(13_000), [2, false, "2", 62_000]);
+  assert.deepEqual(await shownAt(62_000), [1, false, "1", Infinity]);
+});
+
 /** Returns the nodes' entry for a conversation in which all messages up to `last` are unread. */
 const listedUpTo = (last, more) => ({
   type: "listed",
   conv,
   marks: { received: last.seq, readUpTo: 0, delivered: 0, read: 0 },
   start: { at: last.at, unread: last.seq, last, ...more },
+});
+
+test("nothing is subtracted from the nodes' count: a read, an erasure or a deletion asks for its messages", async () => {
+  const rows = [rowOf(1), rowOf(2), rowOf(3)];
+  for (const input of [
+    { type: "event", frame: { n: 5, ev: "read", d: { conv, seq: 1 } } },
+    { type: "erasure", conv, mid: rows[1].mid },
+    { type: "deletion", deletion: { conv, mid: rows[2].mid } },
+  ]) {
+    const { messages, receive, badge } = await beforeRestore();
+    const state = () => [badge()[0], !!isNodeCountOutdated(messages.summary(conv))];
+    await messages.ingest([listedUpTo(rows[2], { completeFrom: 4 })]);
+    await receive(rowOf(4));
+    assert.deepEqual(state(), [4, false]);
+    await messages.ingest([input]);
+    assert.deepEqual(state(), [4, true]);
+    await messages.ingest([{ type: "page", conv, rows, from: 1, to: 4 }]);
+    assert.deepEqual(state(), [3, false]);
+  }
 });
 
 test("a late list of the nodes replaces no unread message that the log has brought", async () => {

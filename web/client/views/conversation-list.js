@@ -2,11 +2,12 @@
 
 import { live } from "../live.js";
 import { isBlocked, isSilent } from "../model/row.js";
-import { isMentioned, unreadOf, unseenOf } from "../model/summary.js";
+import { isMentioned, totalOf, unreadOf } from "../model/summary.js";
 import { withdrawalKey } from "../model/withdrawal.js";
 import { timerDelay } from "../timer-delay.js";
 import { callLineOf, shownCalls } from "./call-lines.js";
 import { Projector } from "./projector.js";
+import { ShownSummaries } from "./shown-summaries.js";
 
 /** @import { Conv, Conversation } from "../rookery.js" */
 /** @import { CallRecord } from "../model/call-record.js" */
@@ -20,12 +21,14 @@ export class List {
   #items = new Map();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #expiryTimer;
+  #summaries;
   conversations = live(/** @type {readonly Conversation[]} */ ([]));
   unread = live(0);
 
   /** @param {Local & { requests: { has(conv: Conv): boolean }, talk(conv: Conv): { typing: { peek(): readonly string[] } } }} host */
   constructor(host) {
     this.#host = host;
+    this.#summaries = new ShownSummaries(host, (conv) => this.refresh([conv]));
   }
 
   /** @param {Conv} conv @param {Row | undefined} unsent @param {CallRecord[]} calls Those with a line. @returns {Conversation} */
@@ -33,7 +36,7 @@ export class List {
     const { data } = this.#host;
     const { people, drafts, nicknames } = data.tables;
     const projector = new Projector(this.#host, conv);
-    const { summary, state } = projector;
+    const [summary, { state }] = [this.#summaries.get(conv), projector];
     const last = unsent ?? summary.last;
     const call = unsent ? undefined : calls.findLast(({ at }) => at >= (last?.at ?? 0));
     const { muted_until: mutedUntil = 0, pinned = false, archived = false } = state;
@@ -41,7 +44,7 @@ export class List {
     const name = conv.slice(2);
     const person = people.get(conv[0] === "g" ? conv : name);
     const nickname = conv[0] === "u" && nicknames.get(name)?.name;
-    const unseen = unseenOf(summary).length;
+    const unseen = totalOf(summary, "unseen");
     return {
       conv,
       title: nickname || (summary.title ?? person?.name ?? name),
@@ -92,12 +95,14 @@ export class List {
     this.#hideOnTime(items);
   }
 
-  /** Without a connection, no write ends the preview of a disappearing message. @param {readonly Conversation[]} items */
+  /** Without a connection, no write takes a disappearing message out of the list. @param {readonly Conversation[]} items */
   #hideOnTime(items) {
     clearTimeout(this.#expiryTimer);
-    const timed = items.filter(({ last }) => last?.expiresAt && !last.erased);
+    const endOf = (/** @type {Conversation} */ { conv, last }) =>
+      Math.min((!last?.erased && last?.expiresAt) || Infinity, this.#summaries.nextEnd(conv));
+    const timed = items.filter((item) => endOf(item) < Infinity);
     if (!timed.length) return;
-    const next = timed.reduce((first, { last }) => Math.min(first, last?.expiresAt ?? Infinity), Infinity);
+    const next = timed.reduce((first, item) => Math.min(first, endOf(item)), Infinity);
     const hide = () => this.refresh(timed.map(({ conv }) => conv));
     this.#expiryTimer = setTimeout(hide, timerDelay(next - Date.now()));
     // A program in Node.js must end after `close`.

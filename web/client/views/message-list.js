@@ -4,8 +4,9 @@
 import { live } from "../live.js";
 import { isEqual } from "../messages/row-changes.js";
 import { isStarred, project, stateOf } from "../model/projection.js";
-import { hasReceivedSeq, isContent, isSameEra, isSilent, sharedBy } from "../model/row.js";
-import { unreadOf } from "../model/summary.js";
+import { END, hasReceivedSeq, isSameEra, isSilent, timeOf } from "../model/row.js";
+import { firstUnreadOf, unreadOf } from "../model/summary.js";
+import { canBeUnread, isUnreadAt } from "../model/unread.js";
 import { timerDelay } from "../timer-delay.js";
 import { callLineOf, shownCalls, withCallLines } from "./call-lines.js";
 import { GapLines } from "./gap-lines.js";
@@ -45,6 +46,8 @@ export class MessageList {
   #lineAfter = Infinity;
   /** Number of messages to load before any is shown. With a part of the unread ones, `firstUnread` would be wrong. */
   #awaited = 0;
+  /** While the conversation loads: id of the first unread message that was stored. @type {string | undefined} */
+  #sought;
   /** Value of `completeFrom` at the last write. */
   #completeFrom = Infinity;
   /** Rows of the outbox by `cid`. One that has left it stays until the timeline has its stored form. @type {Map<string, OutboxRow>} */
@@ -97,21 +100,30 @@ export class MessageList {
     const wanted = Math.max(unread + PAGE / 2, PAGE);
     this.#awaited = unread > PAGE ? unread : 0;
     this.#lineAfter = summary.readUpTo;
+    this.#sought = unread < UNREAD_MAX ? firstUnreadOf(summary) : undefined;
     this.#hasReconnected = false;
     let isPartial = false;
     try {
       while (timeline.entries.length < wanted && (await timeline.earlier(wanted - timeline.entries.length)));
+      // Own and erased messages can lie between the unread ones.
+      while (this.#isSeeking && timeline.entries.length < UNREAD_MAX && (await timeline.earlier(4 * PAGE)));
     } catch {
       // Without a connection, the stored part is shown.
       isPartial = true;
     }
     if (opening !== this.#opening) return;
     this.#awaited = 0;
+    this.#sought = undefined;
     this.#show();
     this.#lineAfter = Infinity;
     this.#isPartial = isPartial;
     // A request that was lost with the old connection can time out after the new one is live.
     if (this.#hasReconnected) this.resume();
+  }
+
+  /** Whether the first unread message is older than the loaded ones. */
+  get #isSeeking() {
+    return !!this.#sought && timeOf(this.#sought) < (this.timeline?.entries.at(0)?.time ?? END);
   }
 
   /** Loads the messages that a failure has left out. A running load is retried once if it fails. */
@@ -139,6 +151,7 @@ export class MessageList {
     this.#unsent.clear();
     this.#written.clear();
     this.#awaited = 0;
+    this.#sought = undefined;
     this.#lineAfter = this.#completeFrom = Infinity;
     this.messages.set([]);
     this.firstUnread.set(undefined);
@@ -170,21 +183,6 @@ export class MessageList {
     return isNewest && (!last || this.timeline?.get(last.mid)) ? received : seq;
   }
 
-  /**
-   * Whether a message ends the conversation because the row of the last one is gone. In a full store, a purge removes a row
-   * before its deletion is stored, and the tab can close in between.
-   *
-   * @param {Message} message
-   */
-  async precedesRemovedLast(message) {
-    const { data, messages } = this.#host;
-    const { last } = this.#projector.summary;
-    if (!last?.mid || !last.n || !isSameEra(last, data) || !this.#placeOf(message).isNewest) return false;
-    // The nodes' list can name a message that this device has yet to load.
-    const wasStored = messages.completeFrom(this.#conv) <= last.n && last.n <= (data.position?.n ?? 0);
-    return wasStored && !(await messages.find(this.#conv, last.mid));
-  }
-
   /** Locates a message in the timeline. `seq` is the newest number up to it, and `isNewest` says that it leaves nothing unread there. @param {Message} message */
   #placeOf({ mid, state, at }) {
     const { user, data } = this.#host;
@@ -194,7 +192,7 @@ export class MessageList {
     const isCallLine = !mid && state === "received";
     const end = (isCallLine ? rows.findLastIndex((row) => row.at <= at) : rows.findIndex((row) => row.mid === mid)) + 1;
     const isCounted = (/** @type {Row} */ row) => isSameEra(row, data) && hasReceivedSeq(row, user);
-    const isLater = (/** @type {Row} */ row) => isCounted(row) && row.from !== user && !row.change;
+    const isLater = (/** @type {Row} */ row) => isCounted(row) && row.from !== user && !row.change && !row.erased;
     const isNewest = end > 0 && !timeline?.hasGaps && !rows.slice(end).some(isLater);
     return { isLoaded: end > 0, isNewest, seq: rows.slice(0, end).findLast(isCounted)?.seq ?? 0 };
   }
@@ -266,11 +264,10 @@ export class MessageList {
       return;
     }
     const { user, data } = this.#host;
-    const { past, pastUnread } = this.#projector.summary;
-    const readUpTo = (/** @type {Row} */ row) =>
-      isSameEra(row, data) ? this.#lineAfter : ((pastUnread ? past?.[row.era ?? 0]?.readUpTo : undefined) ?? Infinity);
-    const isUnread = (/** @type {Loaded} */ { row }) =>
-      row.from !== user && isContent(row) && !sharedBy(row) && row.seq > readUpTo(row);
+    if (this.#isSeeking) return;
+    const opened = { ...this.#projector.summary, readUpTo: this.#lineAfter };
+    const isUnread = (/** @type {Loaded} */ { row }, /** @type {number} */ i) =>
+      !messages[i].erased && canBeUnread(row, user, data) && isUnreadAt(row, opened, data.era);
     this.firstUnread.set(messages[entries.findIndex(isUnread)]);
   }
 

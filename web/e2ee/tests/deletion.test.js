@@ -275,7 +275,8 @@ test(
       ann.store.write = async (rows) => ((await isFailing(rows)) ? Promise.reject(new Error("full")) : write(rows));
     };
     const count = async () => (await read("messages", { from: "", to: "\uffff" })).length;
-    failWhen(async (rows) => rows.some(({ row }) => row) && (await count()));
+    // Only the record of the deletion fits. A browser has its side store for that.
+    failWhen(async (rows) => rows.some(({ table, row }) => row && table !== "outbox") && (await count()));
     await ann.talk(bob).clear();
     assert.equal(await ann.stores("secret"), false);
 

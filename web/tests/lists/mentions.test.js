@@ -34,7 +34,7 @@ browserTest(
     await button(2).waitFor();
     await page.getByRole("button", { name: /^Go to the newest message/ }).click();
     await entry.locator(".badge").waitFor({ state: "detached" });
-    await eventually(() => isStored(page, "skipped", "talks"));
+    await eventually(() => isStored(page, 'isSkipped":true', "unread"));
     await page.reload();
     await mark.waitFor();
     for (const [left, text] of [

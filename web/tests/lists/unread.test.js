@@ -12,8 +12,9 @@ browserTest("no badge stays for a message that has disappeared, or that crosses 
   await toAnn.send({ body: "Soon gone", ttl: 5 });
   await becomes(unread, 1);
   await until(toAnn.messages, (all) => all.at(-1)?.erased);
-  await talkTo(ann, bob.user);
   await becomes(unread, 0);
+  await ann.getByRole("link", { name: /Bob.*Hello/ }).waitFor();
+  await talkTo(ann, bob.user);
 
   await ann.evaluate(() => {
     const [{ send }, waiting] = [WebSocket.prototype, []];

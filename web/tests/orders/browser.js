@@ -4,9 +4,6 @@ import { IDBKeyRange, withChanges, within } from "../walk/disk.js";
 import { Locks } from "../walk/locks.js";
 import { Content, cryptoOf } from "./files.js";
 
-/** Pause after which the library repeats a refused write, in milliseconds. */
-const REPEAT_AFTER = 1_000;
-
 export class Browser {
   /** Sorted rows of the chat's database. */
   rows = [];
@@ -21,6 +18,10 @@ export class Browser {
   loses;
   /** Called with each row that is written to the chat's database. */
   onStored = () => {};
+  /** Called with the messages that a write has taken from their places, and with its tab. */
+  onRemoved = () => {};
+  /** Values of `localStorage`. Missing in a browser that forbids it. */
+  localStorage;
   /** Whether the database refuses new rows. It still deletes. */
   isFull = false;
 
@@ -35,18 +36,11 @@ export class Tab {
   /** Set for a tab that closes at one of its next writes: `{ writes, isStored }`. */
   crash;
   channel;
-  /** Time at which the full database of the chat refused a write. Undefined once this tab has stored rows again. */
-  #refusedAt;
 
   constructor(browser) {
     this.browser = browser;
     browser.tabs.push(this);
     this.locks = browser.locks.for(this);
-  }
-
-  /** Whether a refused write waits for its retry. Later writes wait behind it, even if the database has space again. */
-  get awaitsRetry() {
-    return this.#refusedAt !== undefined && this.browser.scheduler.now <= this.#refusedAt + REPEAT_AFTER;
   }
 
   /** Plans a task of this tab. */
@@ -136,9 +130,8 @@ export class Tab {
     const whenDone = (task) => (waiting ? waiting.push(task) : this.post({}, task));
     this.post(database, () => {
       const addsRows = changes.some(({ value }) => value !== undefined);
-      if (addsRows && database === browser) this.#refusedAt = browser.isFull ? browser.scheduler.now : undefined;
       if (browser.isFull && addsRows) transaction.error = { name: "QuotaExceededError" };
-      else if (changes.length) this.#write(database, changes);
+      else if (changes.length) this.write(() => this.#store(database, changes));
       ({ rows } = database);
       this.post(this, () => {
         const tasks = waiting;
@@ -172,14 +165,43 @@ export class Tab {
     return Object.assign(transaction, { objectStore: () => store });
   }
 
-  #write(database, changes) {
+  #store(database, changes) {
+    const old = database.rows;
+    database.rows = withChanges(old, changes);
+    if (database !== this.browser) return;
+    for (const { key, value } of changes) if (value) database.onStored(key[0], value);
+    const removals = changes.filter(({ text, value }) => !value && text.startsWith("messages\0"));
+    const removed = removals.flatMap(({ text }) => within(old, { from: text, to: `${text}\0` }));
+    if (removed.length)
+      database.onRemoved(
+        removed.map(({ value }) => value),
+        this,
+      );
+  }
+
+  /** Carries out a write to a database or to `localStorage`, at which the tab can crash. */
+  write(store) {
     const isLast = this.crash && this.crash.writes-- <= 0;
-    if (!isLast || this.crash.isStored) {
-      database.rows = withChanges(database.rows, changes);
-      if (database === this.browser) for (const { key, value } of changes) if (value) database.onStored(key[0], value);
-    }
+    if (this.isOpen && (!isLast || this.crash.isStored)) store();
     if (isLast) this.close();
   }
+}
+
+/** Returns the `localStorage` of a tab. Each use throws in a browser that forbids it. */
+function webStorageOf(tab) {
+  const values = () => tab().browser.localStorage;
+  const methods = {
+    getItem: (key) => values()[key] ?? null,
+    setItem(key, value) {
+      if (values()[key] !== value) tab().write(() => (values()[key] = value));
+      if (values()[key] !== value) throw new Error("the tab has closed");
+    },
+    removeItem: (key) => key in values() && tab().write(() => delete values()[key]),
+  };
+  return new Proxy(methods, {
+    ownKeys: () => Object.keys(values()),
+    getOwnPropertyDescriptor: (_, key) => Object.getOwnPropertyDescriptor(values(), key),
+  });
 }
 
 /** The `AbortController` of Node.js would take a tenth of an order's time. */
@@ -268,8 +290,8 @@ export function globalsOf(slot) {
       },
     },
     IDBKeyRange,
-    // The library must work without both.
-    localStorage: undefined,
+    localStorage: webStorageOf(tab),
+    // The library must work without it.
     sessionStorage: undefined,
   };
 }

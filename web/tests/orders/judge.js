@@ -1,6 +1,7 @@
 // Judge of an order: compares the list, the open chats, a fresh tab and the database with the log of the node.
 //
-// After a restore, the device can have seen the lost entries or not. For what these touch, the views must only agree.
+// After a restore, the device can have seen the lost entries or not. For what these touch, the views must only agree,
+// and a badge must follow from the stored rows. `database.js` has the checks after each step and each write.
 //
 // The list is compared before any chat opens. The database must have no erased or deleted text. The node must have the
 // messages in the order of writing, and no discarded one.
@@ -12,11 +13,11 @@ const CONVS = [DIRECT, GROUP];
 const REST = 40_000;
 /** The same for a request that gets no answer, and the pause after it. */
 const UPLOAD_REST = 100_000;
-/** Faults that a half-done deletion can leave. `docs/reference/promises.md` states this limit. */
-const HALF_DELETED = ["wrong messages", "list and chat differ"];
 
 const textOf = ({ erased, kind, body }) => (erased ? "(erased)" : kind === "mls" ? "(unreadable)" : body);
 const lineOf = (message) => [textOf(message), ...message.reactions.map(({ emoji }) => emoji).sort()].join("+");
+/** An erased message with a timer has disappeared, or soon will. */
+const remains = ({ erased, expiresAt }) => !(erased && expiresAt);
 const contentOf = (messages) => messages.filter(({ change }) => !change);
 
 /** What the log says about each message. */
@@ -72,13 +73,48 @@ class Model {
     return inOrder(this.node.messages.filter((row) => row.conv === conv && !isSilent(row) && !this.isDeleted(row)));
   }
 
-  /** Returns the last message of a list that shows `last`. A half-done deletion can have removed the rows of newer ones. */
-  lastListed(conv, last) {
-    const { order } = this;
-    const isStored = ({ mid }) =>
-      order.browser.rows.some(({ key, value }) => key[0] === "messages" && value.mid === mid);
-    const isRemoved = (row) => row.mid !== last?.mid && order.isHalfDeleted(conv) && !isStored(row);
-    return this.messages(conv).findLast((row) => !this.excuse("half-done deletion", isRemoved(row)));
+  /** Returns the message that the list shows. */
+  last(conv) {
+    return this.messages(conv).findLast(({ mid, ttl_s }) => !(ttl_s && this.node.isErased(mid)));
+  }
+
+  /** Whether a tab is of the last release, whose list keeps a message that has disappeared. */
+  mayListDisappeared(tab, conv) {
+    const { last } = entryOf(tab, conv) ?? {};
+    return !tab.isPresent && !!last && !remains(last);
+  }
+
+  /** Returns the messages that a badge counts. A new device can still have the node's count, with the messages erased before it. */
+  unread(conv) {
+    const { node } = this;
+    const { database } = this.order;
+    if (this.isTouched(conv)) return database.unread(conv);
+    const isCounted = ({ mid }) =>
+      !node.isErased(mid) || (database.summary(conv)?.nodeCount && node.isErased(mid, node.listedAt));
+    return node.unread(conv).filter((row) => isCounted(row) && !this.isDeleted(row));
+  }
+
+  /** Returns the messages whose state on the device no order of the two logs explains. */
+  misread(conv) {
+    const { node } = this;
+    const { database } = this.order;
+    const entries = [...node.log, ...node.lost];
+    const isCut = ({ d }) => d.kind === ".delete" && JSON.parse(d.body).some((cut) => cut.conv === conv && !cut.mid);
+    const readAt = Math.max(node.readAt.get(conv) ?? 0, ...entries.filter(isCut).map(({ d }) => d.at));
+    const isRemoved = ({ mid }) =>
+      entries.some(({ ev, d }) => ev === "erased" && d.mid === mid) ||
+      [...this.deletions, ...this.lostDeletions].some((deletion) => deletion.mid === mid);
+    const isReceived = (row) => row.conv === conv && row.from !== "ann" && row.kind && !isSilent(row) && !row.change;
+    const logged = node.messages.filter(isReceived);
+    // A copy counts only once a log has brought its number.
+    const stored = new Set(database.messages.flatMap(({ mid }) => (this.copied.maybe.has(mid) ? [] : mid)));
+    const lost = node.lost.map(({ d }) => d).filter((row) => isReceived(row) && stored.has(row.mid));
+    const unread = new Set(database.unread(conv).map(({ mid }) => mid));
+    const isRead = (row) => row.seq <= node.readUpTo(conv) || node.isErased(row.mid);
+    return [
+      ...[...logged, ...lost].filter((row) => row.at > readAt && !isRemoved(row) && !unread.has(row.mid)),
+      ...logged.filter((row) => isRead(row) && unread.has(row.mid)),
+    ];
   }
 
   /** Returns the texts that a device may show for a message. */
@@ -136,9 +172,7 @@ export async function judge(order) {
   const model = new Model(order);
   order.faults.push(...order.writer.faults(model));
   const check = (kind, tab, conv, isRight, text) =>
-    isRight ||
-    model.excuse("half-done deletion", order.isHalfDeleted(conv) && HALF_DELETED.includes(kind)) ||
-    order.faults.push({ kind, text: `tab ${tab.name} in ${conv}: ${text}` });
+    isRight || order.faults.push({ kind, text: `tab ${tab.name} in ${conv}: ${text}` });
   const each = (action) =>
     browser.tabs.forEach((tab) =>
       CONVS.forEach((conv) => action(tab, conv, (kind, ...given) => check(kind, tab, conv, ...given))),
@@ -147,16 +181,16 @@ export async function judge(order) {
   // An open chat would load what the list lacks.
   each((tab, conv, expect) => checkList(model, tab, conv, expect));
   const fresh = order.openFreshTab();
-  await scheduler.pass(0);
+  await scheduler.pass(order.hasRelease ? 1_000 : 0);
   for (const conv of CONVS) checkList(model, fresh, conv, (kind, ...given) => check(kind, fresh, conv, ...given));
   each((tab, conv) => (tab === fresh || tab.watched.has(conv)) && tab.tries(scrollToStart(tab, conv)));
   await rest();
   each((tab, conv, expect) => {
     checkList(model, tab, conv, expect);
-    const [listed, newest] = [entryOf(tab, conv)?.last, contentOf(fresh.shown(conv)).at(-1)].map(
+    const [listed, newest] = [entryOf(tab, conv)?.last, contentOf(fresh.shown(conv)).findLast(remains)].map(
       (last) => last && textOf(last),
     );
-    expect("list and chat differ", listed === newest, `${listed} for ${newest}`);
+    expect("list and chat differ", listed === newest || model.mayListDisappeared(tab, conv), `${listed} for ${newest}`);
     if (tab === fresh) return checkChat(model, tab, conv, expect);
     const [shown, wanted] = [tab, fresh].map((either) => either.shown(conv).map(lineOf).join(" "));
     expect("open chat differs", !tab.watched.has(conv) || shown === wanted, `"${shown}" for "${wanted}"`);
@@ -169,7 +203,9 @@ export async function judge(order) {
   }
 
   for (const conv of CONVS) fresh.chat.talk(conv).read(fresh.shown(conv).at(-1));
-  await scheduler.pass(0);
+  // The last release does not know the lost messages that the index counts, so it reports no read for them.
+  if (!fresh.isPresent) each((tab, conv) => tab.isPresent && tab.chat.talk(conv).read());
+  await scheduler.pass(order.hasRelease ? 1_000 : 0);
   each((tab, conv, expect) => expect("badge stays", !entryOf(tab, conv)?.unread, entryOf(tab, conv)?.unread));
 }
 
@@ -182,26 +218,24 @@ async function scrollToStart(tab, conv) {
 
 function checkList(model, tab, conv, expect) {
   const { last, unread = 0, mentioned = false } = entryOf(tab, conv) ?? {};
-  const row = model.lastListed(conv, last);
+  const row = model.last(conv);
   const shown = last && textOf(last);
-  const expectUnlessTouched = (kind, isRight, text) =>
-    expect(kind, isRight || model.excuse("list after a restore", model.isTouched(conv)), text);
   const isLastCertain = row && last?.mid === row.mid && model.isCertain(row);
-  (isLastCertain ? expect : expectUnlessTouched)(
+  const isLastRight = (row ? model.texts(row).includes(shown) : !last) || model.mayListDisappeared(tab, conv);
+  expect(
     "wrong last message",
-    row ? model.texts(row).includes(shown) : !last,
+    isLastRight || model.excuse("preview after a restore", !isLastCertain && model.isTouched(conv)),
     `${shown} for ${row && model.texts(row)}`,
   );
-  const counted = model.node.unread(conv).filter((each) => !model.isDeleted(each));
-  expectUnlessTouched("wrong badge", unread === counted.length, `${unread} for ${counted.length}`);
-  // A new device knows only the mentions that it has loaded.
-  const isMentioned = counted.some(({ mid, client }) => client?.mentions && !model.node.isErased(mid));
-  const mayMiss = !mentioned && !tab.watched.has(conv);
-  expectUnlessTouched(
-    "wrong mention",
-    mentioned === isMentioned || model.excuse("unloaded mention", mayMiss),
-    `${mentioned}`,
-  );
+  // The last release lacks the index. Its badges are right only once the chat is read.
+  if (!tab.isPresent) return;
+  const counted = model.unread(conv);
+  expect("wrong badge", unread === counted.length, `${unread} for ${counted.length}`);
+  const misread = model.isTouched(conv) ? model.misread(conv) : [];
+  expect("wrong badge", !misread.length, `${misread.map(({ body }) => body)} after a restore`);
+  const stored = new Set(model.order.database.messages.flatMap(({ mid, erased }) => (erased ? [] : mid)));
+  const isMentioned = counted.some(({ mid, client }) => client?.mentions && stored.has(mid));
+  expect("wrong mention", mentioned === isMentioned, `${mentioned}`);
 }
 
 function checkChat(model, tab, conv, expect) {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { present, run, shrink } from "./order.js";
+import { present, run, runCrashes, shrink } from "./order.js";
 import { CHECKED_SEEDS } from "./seeds.js";
 import { stepsOf } from "./steps.js";
 
@@ -38,18 +38,48 @@ const BUGS = {
     "undefined",
   ],
   "a deleted message stays unread": [
+    "index differs",
+    "messages/unread-index.js",
+    "if (deletions.has(",
+    "if (false && deletions.has(",
+  ],
+  "an erased message stays unread": ["index differs", "model/unread.js", " && !row.erased", ""],
+  "a read position leaves the index": [
+    "index differs",
+    "messages/unread-index.js",
+    "[base.readUpTo, summary.readUpTo],",
+    "",
+  ],
+  "a message counts beside the nodes' count of it": [
+    "stored badge differs",
+    "messages/unread-index.js",
+    "entry.seq > (summary.nodeCount?.upTo ?? 0)",
+    "true",
+  ],
+  "the nodes' count outlasts a read elsewhere": [
+    "wrong badge",
+    "messages/node-count.js",
+    " || nodeCount.after < readUpTo",
+    "",
+  ],
+  "a restore marks the lost messages as read": [
     "wrong badge",
     "messages/update.js",
-    "isCounted = !this.deletions.has(row) && ",
-    "isCounted = ",
+    "const marks = { received, readUpTo,",
+    "summary.readEra = this.#data.era + 1; const marks = { received, readUpTo,",
   ],
-  "no message counts as unread after a restore": [
-    "wrong badge",
-    "messages/update.js",
-    "const isCounted = ",
-    "const isCounted = !this.#data.era && ",
+  "a disappeared message stays in the list": [
+    "wrong last message",
+    "messages/last-message.js",
+    "row.erased ? row.ttl_s :",
+    "row.erased ? false :",
   ],
-  "a repeated message counts in no era": ["wrong badge", "messages/update.js", "!hasCarriedList(summary)", "true"],
+  "a purge needs no record": [
+    "removed without a record",
+    "messages/purger.js",
+    "const { deletions } = records;",
+    "const { deletions } = this.#messages;",
+  ],
   "a late edit outlasts its message": [
     "removed text stored",
     "client/leader/leader-tab.js",
@@ -75,6 +105,26 @@ const OUTBOX_BUGS = {
 for (const [name, [kind, file, from, to]] of Object.entries({ ...BUGS, ...OUTBOX_BUGS }))
   test(`the judge finds a planted bug: ${name}`, async () =>
     void (await find([await present({ file, from, to })], kind, name in OUTBOX_BUGS)));
+
+const CRASH_BUGS = {
+  "a record is not replayed": [
+    "deletion makes no room",
+    "messages/purger.js",
+    "if (!records.length) return;",
+    "return;",
+  ],
+  "the side store has no records": ["deletion makes no room", "messages/deletion-records.js", "...kept, ", ""],
+};
+
+for (const [name, [kind, file, from, to]] of Object.entries(CRASH_BUGS)) {
+  test(`the crashes in a deletion find a planted bug: ${name}`, async () => {
+    const libraries = [await present({ file, from, to })];
+    for (let seed = 1; seed <= 20; seed++)
+      for await (const { faults } of runCrashes(libraries, seed))
+        if (faults.some((fault) => fault.kind === kind)) return;
+    assert.fail(`no order has the fault "${kind}"`);
+  });
+}
 
 test("a seed repeats exactly, and shrinks to the steps that its fault needs", async () => {
   const [kind, file, from, to] = BUGS["the list lacks edits"];

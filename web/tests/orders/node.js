@@ -35,6 +35,10 @@ export class Node {
   forbidsErasure = false;
   /** Ids of the messages whose erasure was refused. */
   unerased = new Set();
+  /** Length of the log at the last request for the list of conversations. */
+  listedAt = 0;
+  /** Time at which the user has last read each conversation, even if no log has the report. */
+  readAt = new Map();
   media = new MediaService();
   #count = 0;
   #scheduler;
@@ -48,8 +52,9 @@ export class Node {
     return this.log.filter(({ d }) => d.kind).map(({ d }) => d);
   }
 
-  isErased(mid) {
-    return this.log.some(({ ev, d }) => ev === "erased" && d.mid === mid);
+  /** Whether a message is erased, by default at the end of the log. */
+  isErased(mid, upTo = Infinity) {
+    return this.log.some(({ n, ev, d }) => ev === "erased" && d.mid === mid && n <= upTo);
   }
 
   received(conv) {
@@ -61,7 +66,7 @@ export class Node {
     return this.log.findLast(({ ev, d }) => ev === "read" && d.conv === conv)?.d.seq ?? 0;
   }
 
-  /** Returns the messages of a conversation that its badge counts, apart from deletions. */
+  /** Returns the messages of a conversation that the node counts as unread, even erased and deleted ones. */
   unread(conv) {
     const readUpTo = this.readUpTo(conv);
     return this.messages.filter(
@@ -94,6 +99,7 @@ export class Node {
   }
 
   read(conv, seq) {
+    this.readAt.set(conv, this.#scheduler.now);
     const upTo = Math.min(seq, this.received(conv));
     if (upTo > this.readUpTo(conv)) this.#append("read", { conv, seq: upTo });
   }
@@ -177,6 +183,7 @@ export class Node {
     if (name === "messages") return this.#rowOf(this.messages.find(({ mid }) => mid === id));
     if (name !== "conversations") return {};
     if (id) return { ...this.#page(decodeURIComponent(id), new URLSearchParams(query)), n };
+    this.listedAt = n;
     const convs = [DIRECT, GROUP].filter((conv) => this.messages.some((row) => row.conv === conv && !isSilent(row)));
     return { conversations: convs.map((conv) => this.#listed(conv)), epoch: this.epoch, n };
   }

@@ -5,19 +5,24 @@ import { BUSY_LOCK } from "../../client/tabs/socket-claim.js";
 import { Excuses } from "../../tools/excuses.js";
 import { libraryOf, releasedLibrary } from "../walk/library.js";
 import { Browser, Tab, globalsOf } from "./browser.js";
+import { Database } from "./database.js";
 import { judge } from "./judge.js";
-import { Node, SELF, isSilent } from "./node.js";
+import { DIRECT, GROUP, Node, SELF, isSilent } from "./node.js";
 import { Scheduler, dateOf, randomOf } from "./scheduler.js";
-import { ACTIONS } from "./steps.js";
+import { ACTIONS, stepsOf, withCrashedDeletion } from "./steps.js";
 import { Writer } from "./writer.js";
 
+const CHAT_ENTRY = `export { openChat } from "./client/rookery.js";`;
 const ENTRY = `
-  export { openChat } from "./client/rookery.js";
+  ${CHAT_ENTRY}
+  export { isMentioned, unreadOf } from "./client/model/summary.js";
   export { LocalRows } from "./e2ee/backup/local-rows.js";
   export { AnswerReader } from "./e2ee/earlier-messages/answer-reader.js";`;
 
 /** Number of tabs that can be open: two, and the fresh one of the judge. */
 const SLOTS = 3;
+/** Time in which a tab gets the lock of another one, and repeats its writes. In milliseconds. */
+const SETTLE = 12_000;
 
 /** The device has no key for messages of the kind `mls`. Only the backup and other devices have their texts. */
 const openSealed = async ({ kind, body }) => ({ kind, body: kind === "mls" ? "" : body });
@@ -35,9 +40,9 @@ const withSlots = (load, isPresent) => ({ load, isPresent, slots: Array.from({ l
 /** Returns the library of this tree, with a planted `bug` if given. */
 export const present = async (bug) => withSlots(await libraryOf(undefined, bug, ENTRY), true);
 
-/** Returns the library of the last release. Undefined in a clone without its commit. */
-export async function released() {
-  const load = await releasedLibrary(undefined, ENTRY);
+/** Returns the library of the last release, or of an `older` commit. Undefined in a clone without its commit. */
+export async function released(older) {
+  const load = await releasedLibrary(older, older ? CHAT_ENTRY : ENTRY);
   return load && withSlots(load, false);
 }
 
@@ -81,27 +86,33 @@ export class Order {
   copied = { surely: new Set(), maybe: new Set() };
   /** Edits that the user has typed on this device, whether sent or not: `{ mid, body }`. */
   edits = [];
-  /** Deletions of the user that have not ended: `{ conv, wasFull }`. */
-  #deletions = new Set();
+  /** Whether a tab has crashed in `crashInDeletion`. */
+  hasCrashed = false;
   #backup;
   #libraries;
   #hasFiles;
+  #canFill;
   #opened = 0;
   #wasFull = false;
   /** Holder of the lock of a running call. */
   #call;
 
   /** `libraries`: the tabs take them in turns. */
-  constructor(libraries, hasFiles, date = dateOf(0)) {
+  constructor(libraries, steps) {
+    const has = (name) => steps.some(({ action }) => action === name);
+    const { date = dateOf(0) } = steps.at(-1) ?? {};
     this.scheduler = new Scheduler(date);
     this.node = new Node(this.scheduler);
     this.browser = new Browser(this.scheduler, this.node);
     this.writer = new Writer(this);
+    this.database = new Database(this);
+    this.hasRelease = has("install") || libraries.some(({ isPresent }) => !isPresent);
     // A copy of a library remembers the time of its last id, so it cannot serve an earlier date.
-    for (const { load, slots } of libraries)
+    for (const { load, slots } of [...libraries, ...steps.flatMap(({ library }) => library ?? [])])
       for (const [i, { tab }] of slots.entries()) if (tab?.browser.scheduler.now >= date) slots[i] = slotOf(load);
     this.#libraries = libraries;
-    this.#hasFiles = hasFiles;
+    this.#hasFiles = has("sendFile");
+    this.#canFill = has("full");
   }
 
   openTab({ load, slots, isPresent } = this.#libraries[this.#opened % this.#libraries.length]) {
@@ -117,6 +128,13 @@ export class Order {
     else if (/cannot write to the store/.test(text) && this.#wasFull)
       this.excuses.grant("warning about a full storage");
     else this.faults.push({ kind: "warning", text });
+  }
+
+  /** Closes all tabs, and opens one with a library, which all later tabs have too. */
+  install(library) {
+    for (const tab of this.browser.tabs) tab.close();
+    this.#libraries = [library];
+    return this.openTab();
   }
 
   /** Opens a tab with the first library. */
@@ -160,19 +178,42 @@ export class Order {
   setFull(isFull) {
     this.browser.isFull = isFull;
     this.#wasFull ||= isFull;
-    for (const deletion of this.#deletions) deletion.wasFull ||= isFull;
     return isFull;
   }
 
-  deleting(tab, conv, action) {
-    const deletion = { conv, wasFull: this.browser.isFull || tab.awaitsRetry };
-    this.#deletions.add(deletion);
-    return action.finally(() => this.#deletions.delete(deletion));
+  /** Whether a tab deletes safely. In a full storage, the last release removes rows before it records their deletion. */
+  mayDelete(tab) {
+    return tab.isPresent || !this.#canFill;
   }
 
-  /** Whether a tab has closed during a deletion in a full storage. That removes rows before it can record itself. */
-  isHalfDeleted(conv) {
-    return [...this.#deletions].some((deletion) => deletion.conv === conv && deletion.wasFull);
+  /** Deletes in a full storage, and lets a tab crash after some writes. The next tab must finish a recorded deletion. */
+  async crashInDeletion(random, writes) {
+    const { browser, scheduler } = this;
+    this.setFull(false);
+    await scheduler.pass(SETTLE);
+    for (const tab of browser.tabs) tab.crash = undefined;
+    if (!browser.tabs.length) this.openTab();
+    for (const tab of browser.tabs) for (const conv of [DIRECT, GROUP]) tab.watch(conv);
+    await scheduler.pass(SETTLE);
+    browser.localStorage = {};
+    this.setFull(true);
+    const story = ACTIONS.delete(this, random);
+    if (!story) return;
+    const { tabs } = browser;
+    const crash = { writes, isStored: true };
+    for (const tab of tabs) tab.crash = crash;
+    await scheduler.pass(SETTLE);
+    this.hasCrashed = crash.writes < 0;
+    for (const tab of tabs) tab.close();
+    this.openTab();
+    await scheduler.pass(SETTLE);
+    for (const { body } of this.database.leftovers) this.faults.push({ kind: "deletion makes no room", text: body });
+    return `in a full storage, ${story}, and the tabs close after write ${writes + 1}`;
+  }
+
+  judgeUnread(isAtRest) {
+    const library = this.#libraries.find(({ isPresent }) => isPresent);
+    if (library) this.database.judgeUnread(library.slots[0].exports, isAtRest);
   }
 
   setOffline(isOffline) {
@@ -242,36 +283,46 @@ export class Order {
   }
 
   /** Takes a step, and lets some of the waiting tasks run. Sometimes the socket or the calls are slow. */
-  async take({ id, action, seed }) {
+  async take({ id, action, seed, ...given }) {
     const { scheduler } = this;
     const random = (scheduler.random = randomOf(seed));
-    const story = ACTIONS[action](this, random, id);
+    const taken = ACTIONS[action](this, random, id, given);
+    // A needless wait would let the tabs run, and so change the meaning of each seed.
+    const story = taken instanceof Promise ? await taken : taken;
     if (story) this.story.push(`${id}: ${story}`);
     const [pace, slow] = [random(), random()];
     const isHeld = ({ isSocket, isNetwork }) => (slow < 0.15 ? isSocket : slow < 0.3 && isNetwork);
     if (this.pause || pace < 0.15 || (action === "openTab" && pace < 0.8)) await scheduler.pass(this.pause || 400);
     else await scheduler.run(Math.floor(pace ** 2 * 40), isHeld);
     this.pause = 0;
+    this.judgeUnread();
   }
 }
 
 /** Runs steps. Returns their `story`, the `faults` at their end, and the `excused` differences. */
 export async function run(libraries, steps) {
-  const order = new Order(
-    libraries,
-    steps.some(({ action }) => action === "sendFile"),
-    steps.at(-1)?.date,
-  );
+  const order = new Order(libraries, steps);
   try {
     for (const step of steps) await order.take(step);
     await order.endCall();
     await judge(order);
+    order.judgeUnread(order.browser.tabs.some(({ isPresent }) => isPresent));
     order.judgeTakeovers();
   } catch (error) {
     order.faults.push({ kind: "error", text: error.stack });
   }
   for (const tab of order.browser.tabs) tab.close();
-  return { story: order.story, faults: order.faults, excused: order.excuses.counts };
+  return { story: order.story, faults: order.faults, excused: order.excuses.counts, hasCrashed: order.hasCrashed };
+}
+
+/** Ends the steps of a seed with a deletion in a full storage, and runs them with a crash after each of its writes. Yields steps and result. */
+export async function* runCrashes(libraries, seed) {
+  for (let writes = 0; ; writes++) {
+    const steps = withCrashedDeletion(stepsOf(seed), writes);
+    const result = await run(libraries, steps);
+    yield { steps, ...result };
+    if (!result.hasCrashed) return;
+  }
 }
 
 /** Drops steps as long as a kind of fault stays. Returns the remaining ones. */

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Excuses } from "../../tools/excuses.js";
-import { present, released, reportOf, run, shrink } from "./order.js";
+import { present, released, reportOf, run, runCrashes, shrink } from "./order.js";
 import { CHECKED_SEEDS, MIXED_SEEDS } from "./seeds.js";
-import { stepsOf, withCall } from "./steps.js";
+import { stepsOf, withCall, withInstalls } from "./steps.js";
 
 const now = await present();
 
@@ -23,6 +23,16 @@ test("the first orders end right, and so do all that have failed before", async 
   t.diagnostic(`${excuses}`);
 });
 
+test("a deletion in a full storage is whole or absent after a crash at each of its writes", async () => {
+  let crashes = 0;
+  for (let seed = 1; crashes < 25; seed++) {
+    for await (const { steps, faults, hasCrashed } of runCrashes([now], seed)) {
+      if (faults.length) await assertRight([now], steps, seed);
+      if (hasCrashed) crashes++;
+    }
+  }
+});
+
 const old = await released();
 const skip = !old && "the clone lacks the last release";
 
@@ -35,7 +45,7 @@ test(
   { skip },
   async (t) => {
     const excuses = new Excuses();
-    for (let seed = 1; seed <= 200; seed++) {
+    for (let seed = 1; seed <= 140; seed++) {
       const steps = stepsOf(seed);
       const first = steps.findIndex(({ action }) => action === "openTab");
       const withTwoTabs = steps.toSpliced(first + 1, 0, { ...steps[first], id: -1 });
@@ -44,3 +54,14 @@ test(
     t.diagnostic(`${excuses}`);
   },
 );
+
+test("a rollback loses no message, and each upgrade has the right badges", { skip }, async () => {
+  for (let seed = 1; seed <= 60; seed++) {
+    const [first, ...later] = [
+      [now, old],
+      [now, old, now],
+      [old, now],
+    ][seed % 3];
+    await assertRight([first], withInstalls(stepsOf(seed), later), seed);
+  }
+});

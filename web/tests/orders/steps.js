@@ -127,11 +127,13 @@ const HERE = {
   ],
   read: [
     1.5,
-    inTab((tab, random) => {
+    inTab((tab, random, { node, scheduler }) => {
       const conv = convOf(random);
       const message = shownIn(tab, conv, random);
-      if (message) tab.chat.talk(conv).read(message);
-      return message && `reads up to ${message.body}`;
+      if (!message) return;
+      tab.chat.talk(conv).read(message);
+      node.readAt.set(conv, scheduler.now);
+      return `reads up to ${message.body}`;
     }),
   ],
   send: [
@@ -161,9 +163,9 @@ const HERE = {
     inTab((tab, random, order) => {
       const conv = convOf(random);
       const [message, talk] = [shownIn(tab, conv, random), tab.chat.talk(conv)];
-      if (!message) return;
+      if (!message || !order.mayDelete(tab)) return;
       const isSingle = random() < 0.7;
-      tab.tries(order.deleting(tab, conv, isSingle ? talk.deleteForMe(message) : talk.clear()));
+      tab.tries(isSingle ? talk.deleteForMe(message) : talk.clear());
       return `deletes ${isSingle ? message.body : `all of ${conv}`}`;
     }),
   ],
@@ -244,11 +246,31 @@ const UNSENT = {
 
 export const ACTIONS = {
   ...Object.fromEntries(Object.entries({ ...ELSEWHERE, ...HERE, ...UNSENT }).map(([name, [, act]]) => [name, act])),
+  crashInDeletion: (order, random, _, { writes }) => order.crashInDeletion(random, writes),
+  install: (order, _, __, { library }) =>
+    `tab ${order.install(library).name} replaces all others, with ${library.isPresent ? "this tree" : "a release"}`,
   call: (order) => (order.beginCall(), "a call begins, and lasts until the last step"),
 };
 
 /** Puts a call before the steps of each second pair of seeds. An older tab then keeps the socket beside a newer one. */
 export const withCall = (steps, seed) => (seed % 4 < 2 ? steps : [{ id: -2, action: "call", seed: 0 }, ...steps]);
+
+/** Adds a last step that deletes in a full storage, and crashes after `writes` complete writes and one more. */
+export const withCrashedDeletion = (steps, writes) => [
+  ...steps,
+  { ...steps.at(-1), id: 200, action: "crashInDeletion", writes },
+];
+
+/** Divides the steps of the device between libraries, as upgrades and rollbacks do. The order begins with another one. */
+export function withInstalls(steps, libraries) {
+  const first = steps.findIndex(({ action }) => action === "openTab");
+  const share = Math.floor((steps.length - first) / (libraries.length + 1));
+  return libraries.reduce(
+    (all, library, i) =>
+      all.toSpliced(first + (i + 1) * share + i, 0, { ...steps[i], id: -3 - i, action: "install", library }),
+    steps,
+  );
+}
 
 function pick(table, random) {
   let left = random() * Object.values(table).reduce((sum, [weight]) => sum + weight, 0);

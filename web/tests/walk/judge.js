@@ -258,7 +258,10 @@ export class Judge {
   #checkList(device, conv, screen) {
     const { chat } = device.tabs[0];
     const listed = chat.conversations.value.find((each) => each.conv === conv)?.last;
-    const [shown, newest] = [listed, screen.at(-1)].map((message) => message && textOf(message));
+    // The list of the last release keeps a message that has disappeared.
+    const isListable = ({ mid, erased, expiresAt }) =>
+      !(erased && expiresAt) || (device.user === RELEASED && mid === listed?.mid);
+    const [shown, newest] = [listed, screen.findLast(isListable)].map((message) => message && textOf(message));
     if (screen.every(({ mid }) => mid) && shown !== newest)
       this.#fault("wrong last message", device, conv, `the list has ${shown} for ${newest}`);
   }
