@@ -11,7 +11,6 @@ use super::KeyDirectory;
 use crate::features::Now;
 use crate::features::request::{reply, requests};
 use crate::ids::{DeviceId, Timestamp, UserId};
-use crate::lazy_box::Empty;
 use crate::message::Refusal;
 use crate::message::access::Access;
 use crate::message::keys;
@@ -25,7 +24,7 @@ const FORMER_MAX: usize = 4;
 requests! {
     /// Gets the present chain, its marks and the former chains, all of one moment.
     GetProvisional {} -> Box<(recovery::Present, Provisional)>, to Keys, |view| {
-        let keys = view.features.map_or(KeyDirectory::EMPTY, |all| &all.keys);
+        let keys = super::recovery::directory(view);
         reply((keys.present(), keys.provisional.clone()).into())
     };
 

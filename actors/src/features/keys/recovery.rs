@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::KeyDirectory;
 use crate::features::Now;
-use crate::features::request::{Failure, View, reply, requests};
+use crate::features::request::{View, reply, requests};
 use crate::features::sign_in::challenges::AnsweredChallenges;
 use crate::ids::{DeviceId, Timestamp, UserId};
 use crate::lazy_box::Empty;
@@ -33,15 +33,15 @@ const DAY_MS: u64 = 86_400_000;
 
 requests! {
     /// Gets chain, spare keys and backup.
-    GetRecovery {} -> Present, to Keys, |view| reply(directory(view)?.present());
+    GetRecovery {} -> Present, to Keys, |view| reply(directory(view).present());
 
     /// Gets the replaced heads and chains.
     GetReplaced {} -> Replaced, to Keys,
-        |view| reply(directory(view)?.replaced().clone());
+        |view| reply(directory(view).replaced().clone());
 
     /// Gets the heads that need a renewal at a time, newest first.
     ListDueHeads { at: Timestamp } -> Vec<Head>, to Keys, |view| {
-        let heads = directory(view)?.heads_to_renew();
+        let heads = directory(view).heads_to_renew();
         reply(heads.filter(|head| head.renew_at <= at).cloned().collect())
     };
 
@@ -218,6 +218,6 @@ fn readers(head: &Head) -> BTreeSet<&str> {
 }
 
 /// Returns the key directory, which is empty for a user without one.
-fn directory<'a>(view: &View<'a>) -> Result<&'a KeyDirectory, Failure> {
-    Ok(view.features.map_or(KeyDirectory::EMPTY, |all| &all.keys))
+pub(super) fn directory<'a>(view: &View<'a>) -> &'a KeyDirectory {
+    view.features.map_or(KeyDirectory::EMPTY, |all| &all.keys)
 }
