@@ -46,8 +46,6 @@ pub enum VerificationState {
     Reading,
     /// The node has finished.
     Done,
-    /// The node runs version 0.6.0 or earlier, which cannot verify files on request.
-    Unsupported,
     /// The port for files of the node does not answer.
     Silent,
 }

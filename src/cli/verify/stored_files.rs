@@ -137,9 +137,6 @@ impl Report {
 
     /// Returns a line about each group of copies that was not read, although no damage is known.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let earlier = self.nodes(State::Unsupported).map(|NodeVerification { name, .. }| {
-            format!("the files of node {name} were not read, because it runs an earlier version; upgrade it")
-        });
         let all = self.0.nodes.is_empty().then_some(
             "no files were read, because the asked node runs an earlier version, or without files; \
              see `rookery status`, or name another node with --url",
@@ -149,7 +146,7 @@ impl Report {
         let short = short.map(|short| {
             format!("{} with too few copies; see `rookery status`", plural(short as usize, "file"))
         });
-        earlier.chain(all.into_iter().chain(bucket).map(str::to_owned)).chain(short).collect()
+        all.into_iter().chain(bucket).map(str::to_owned).chain(short).collect()
     }
 
     /// Returns the reasons why the files are not known to be intact. Leaves out the nodes that are
@@ -204,12 +201,12 @@ impl Report {
     }
 }
 
-/// Returns the reason why a node that can verify files has not read all of them.
+/// Returns the reason why a node has not read all of them.
 fn failure_of(
     NodeVerification { name, state, error, unreadable, .. }: &NodeVerification,
 ) -> Option<String> {
     Some(match (state, error) {
-        (State::Unsupported, _) | (State::Done, None) => return None,
+        (State::Done, None) => return None,
         (State::Done, Some(error)) if *unreadable > 0 => {
             format!("node {name} could not read {}: {error}", plural(*unreadable as usize, "file"))
         }
@@ -236,14 +233,13 @@ mod tests {
     }
 
     #[test]
-    fn a_node_of_an_earlier_version_is_named_but_is_no_error() {
-        let report = report(json!({"name": "b", "state": "unsupported"}), Some(0), Some(0));
+    fn a_silent_node_has_read_no_files() {
+        let report = report(json!({"name": "b", "state": "silent"}), Some(0), Some(0));
         assert_eq!(
             [report.read_by("a"), report.read_by("b")],
             ["2 intact files (1 MiB)", "no files"]
         );
-        assert!(report.warnings()[0].starts_with("the files of node b were not read"));
-        assert!(report.errors(&[]).is_empty() && !report.is_complete("b"));
+        assert!(!report.is_complete("b"));
     }
 
     #[test]

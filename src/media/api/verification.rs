@@ -76,11 +76,10 @@ async fn ask_all(media: &Media, method: Method) -> FileVerification {
 }
 
 async fn ask(peer: &Peer, method: Method) -> NodeVerification {
-    let without = |state, error| NodeVerification { state, error, ..Default::default() };
-    let progress = match peer.verification(method).await {
-        Ok(Some(progress)) => progress,
-        Ok(None) => without(VerificationState::Unsupported, None),
-        Err(error) => without(VerificationState::Silent, Some(error.to_string())),
-    };
+    let progress = peer.verification(method).await.unwrap_or_else(|error| NodeVerification {
+        state: VerificationState::Silent,
+        error: Some(error.to_string()),
+        ..Default::default()
+    });
     NodeVerification { name: peer.name.clone(), ..progress }
 }

@@ -299,20 +299,16 @@ impl Peer {
         self.ask(Method::POST, &target, json(&stored), SOON).await
     }
 
-    /// Returns the progress of the verification, which `POST` begins. `None` from a node of an
-    /// earlier version.
+    /// Returns the progress of the verification, which `POST` begins.
     pub(crate) async fn verification(
         &self,
         method: Method,
-    ) -> Result<Option<NodeVerification>, StoreError> {
+    ) -> Result<NodeVerification, StoreError> {
         self.soon(async {
             let response = self.request(method, "/nodes/verification", Body::empty()).await?;
-            if response.status() == StatusCode::NOT_FOUND {
-                return Ok(None);
-            }
             let bytes = Limited::new(self.accepted(response).await?, ANSWER_MAX).collect().await;
             let bytes = bytes.map_err(|error| self.failed(&error))?.to_bytes();
-            serde_json::from_slice(&bytes).map(Some).map_err(|error| self.failed(&error))
+            serde_json::from_slice(&bytes).map_err(|error| self.failed(&error))
         })
         .await
     }
