@@ -75,13 +75,14 @@ use serde::Serialize;
 use crate::codec;
 pub use crate::codec::{UnknownLevel, Version};
 use crate::ids::NodeId;
+use crate::mutant::{Mutant, is_planted};
 
 /// Oldest level that this program reads. Its data has no header, and each log begins with its rules.
 pub const READABLE: u8 = 1;
 /// Oldest level that this program serves: the newest one of the previous release.
 pub const FLOOR: u8 = 6;
 /// Newest level that this program knows.
-pub const NEWEST: u8 = 6;
+pub const NEWEST: u8 = 7;
 
 /// Environment variable of debug builds: newest level that the program knows. With it, a program
 /// refuses newer data like an older one.
@@ -285,6 +286,9 @@ impl KnownLevels {
     #[must_use]
     pub fn next(&self, level: u8, is_new: bool, now: Duration) -> Option<u8> {
         let known = self.known();
+        if is_planted(Mutant::RisesEarly) {
+            return Some(known.newest).filter(|newest| *newest > level);
+        }
         let is_due = match known.rise {
             Rise::Held => false,
             Rise::WhenSteady => now.saturating_sub(known.since) >= known.steady,

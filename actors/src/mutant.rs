@@ -41,6 +41,8 @@ pub enum Mutant {
     FetchesNext,
     /// A node takes part with an older copy of its data directory.
     AcceptsOldCopies,
+    /// A shard rises to a level that not all nodes know.
+    RisesEarly,
     /// A leader serves before its shard has risen to the floor.
     ServesBelowFloor,
     /// A rule depends on the newest level of the program, and not on that of the shard.

@@ -30,7 +30,8 @@ const WEEK: Duration = Duration::from_hours(7 * 24);
 const EVERY: Duration = Duration::from_secs(5);
 
 /// Features that users and operators lack below each level after the floor.
-const FEATURES: &[(u8, &[&str])] = &[];
+const FEATURES: &[(u8, &[&str])] =
+    &[(7, &["deletion in shared history without the device that shared it"])];
 
 /// Pending level.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -48,7 +49,7 @@ pub struct NextLevelView {
 /// Wait of the cluster for a level.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Wait {
-    /// Newest level of the program that has begun the wait.
+    /// Level for which the cluster waits. A node that waits for another one restarts the wait.
     level: u8,
     /// Start of the week.
     since: Option<Timestamp>,
@@ -76,9 +77,9 @@ pub(crate) struct NextLevel {
 }
 
 impl Wait {
-    fn observe(&mut self, newest: u8, known: Known, now: Timestamp) {
-        if self.level != newest || known == Known::NotByAll {
-            *self = Self { level: newest, ..Self::default() };
+    fn observe(&mut self, level: u8, known: Known, now: Timestamp) {
+        if self.level != level || known == Known::NotByAll {
+            *self = Self { level, ..Self::default() };
         }
         if known == Known::ByAll {
             self.since.get_or_insert(now);
@@ -141,15 +142,14 @@ impl NextLevel {
         }
     }
 
-    /// Describes the level that waits, if there is one.
+    /// Describes the level that waits, if there is one above the floor.
     pub(crate) fn view(&self, level: &LevelView) -> Option<NextLevelView> {
-        let next = level.next?;
+        let next = level.next.filter(|next| *next > FLOOR)?;
         let waiting = FEATURES.iter().filter(|(level, _)| (next..=level::newest()).contains(level));
         let features =
             waiting.flat_map(|(_, features)| *features).map(ToString::to_string).collect();
         let wait = *self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        let holds = self.holds && level.current >= FLOOR;
-        let is_held = wait.rise(holds, self.cluster.agreed()) == Rise::Held;
+        let is_held = wait.rise(self.holds, self.cluster.agreed()) == Rise::Held;
         let held_until = wait.end().filter(|_| is_held).map(|end| end.0);
         Some(NextLevelView { features, is_held, held_until })
     }
@@ -167,13 +167,17 @@ impl NextLevel {
                 Known::Unsure
             };
         let wait = self.register.update(|wait| {
-            wait.observe(level::newest(), known, now);
+            wait.observe(next, known, now);
             change(wait);
             Ok(*wait)
         });
         let wait = wait.await?;
-        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = wait;
-        levels.set_rise(wait.rise(self.holds, now));
+        // Only the previous release waits for the floor. The end of that wait must not hurry the
+        // level after it.
+        if next > FLOOR {
+            *self.last.lock().unwrap_or_else(PoisonError::into_inner) = wait;
+            levels.set_rise(wait.rise(self.holds, now));
+        }
         Ok(())
     }
 }

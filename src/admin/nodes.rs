@@ -243,7 +243,11 @@ impl Nodes {
             let (_, free) = values.iter().find(|(name, _)| name == "rookery_disk_free_bytes")?;
             Some((node, *free as u64))
         });
+        // Shards rise one by one, so some can have a level as soon as it is due.
+        let lowest = self.observed.cluster().level.map_or(0, |level| level.current);
+        let due = self.cluster.levels().next(lowest, false, self.cluster.running());
         Situation {
+            level: due.unwrap_or(lowest),
             shard_bytes: bytes.unwrap_or_default() / own_shards,
             free_bytes: reported.chain(free.map(|free| (self.cluster.me(), free))).collect(),
             ..self.cluster.situation()

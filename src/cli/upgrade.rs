@@ -265,7 +265,8 @@ async fn finish(config: &Path, patience: Duration) -> Result<ClusterView, Failur
     }
     let admin = AdminClient::connect(&AdminOptions::of_file(config)).await?;
     let view = admin.cluster().await?;
-    // Below the floor, an upgraded node waits for this command.
+    // Below the floor, an upgraded node waits for this command. It then aims only at the floor,
+    // which the previous version knows, so that version stays on this machine.
     let is_below_floor = view.level.as_ref().is_some_and(|level| level.current < FLOOR);
     if let Some(other) = other_version(&view).filter(|_| !is_below_floor) {
         return Err(Failure::new(format!(
@@ -273,8 +274,20 @@ async fn finish(config: &Path, patience: Duration) -> Result<ClusterView, Failur
             other.name, view.node
         )));
     }
-    admin.call(Method::DELETE, LEVEL_WAIT, None).await.map_err(|it| Failure::new(it.message))?;
-    let view = node::wait_for_newest_level(&admin, patience).await?;
+    // Nodes of this version rise to the floor by themselves. A call could then end the next wait.
+    let is_upgraded = |node: &NodeView| node.version.as_deref() == Some(env!("CARGO_PKG_VERSION"));
+    if !is_below_floor || !view.nodes.iter().all(is_upgraded) {
+        admin
+            .call(Method::DELETE, LEVEL_WAIT, None)
+            .await
+            .map_err(|it| Failure::new(it.message))?;
+    }
+    if is_below_floor {
+        let view = node::wait_for_level(&admin, patience, |level| level.current >= FLOOR).await?;
+        tell!("ok  the data has level {FLOOR}, which this version needs");
+        return Ok(view);
+    }
+    let view = node::wait_for_level(&admin, patience, |level| level.next.is_none()).await?;
     here.as_ref().and_then(SavedVersion::earlier).map_or(Ok(()), |earlier| earlier.delete())?;
     tell!("ok  no feature waits, and this machine keeps no earlier version");
     Ok(view)

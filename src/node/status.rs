@@ -288,7 +288,7 @@ impl View {
     fn level(&self) -> Option<LevelView> {
         let own = self.own.read().unwrap_or_else(PoisonError::into_inner);
         let current = own.iter().map(|shard| shard.level).min()?;
-        let next = Some(current + 1).filter(|next| *next <= level::newest());
+        let next = Some(level::FLOOR.max(current + 1)).filter(|next| *next <= level::newest());
         let levels = self.router.levels();
         let delaying = next.map(|next| {
             let me = (levels.newest() < next).then_some(self.me);

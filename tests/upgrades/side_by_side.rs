@@ -6,7 +6,6 @@ use actors::level::{FLOOR, NEWEST};
 use testkit::client::traffic::Traffic;
 use testkit::client::web;
 use testkit::cluster::Cluster;
-use testkit::cluster::commands::done;
 use testkit::cluster::config_edit::edited;
 use testkit::cluster::versions::{Release, replace, rises, start_all};
 use testkit::deadline::eventually;
@@ -76,12 +75,13 @@ async fn killed_nodes_below_the_floor_rise_without_an_absent_one() {
     let (cluster, traffic) = below_the_floor(&release).await;
     assert!(refusal_of_check(&cluster).contains("`rookery upgrade --finish`"));
     traffic.kill9_all(&cluster).await;
-    ["a", "b"].into_iter().for_each(|name| cluster.start_node(name));
+    ["a", "b"].into_iter().for_each(|name| cluster.start_node_by(ROOKERY.rising_after(0), name));
     for name in ["a", "b"] {
         cluster.node_ready(name).await;
     }
     traffic.goes_on(50).await;
-    cluster.start_node("c");
+    assert_eq!(cluster.view("a").await["level"]["current"], FLOOR, "the next level needs all");
+    cluster.start_node_by(ROOKERY.rising_after(0), "c");
     cluster.ready().await;
     rises(&cluster, NEWEST).await;
     traffic.finish().await;
@@ -102,7 +102,15 @@ async fn a_node_among_leaders_below_the_floor_is_unready_and_names_the_way() {
         web::get(&ready).await.ok()?.text.contains("`rookery upgrade --finish`").then_some(())
     })
     .await;
-    done(&cluster, &["upgrade", "--finish"]).await;
+    // The command reaches only the upgraded node, as on its own machine.
+    let mut config: toml::Table = edited(&cluster, "").parse().unwrap();
+    config["node"].as_array_mut().unwrap().retain(|node| node["name"].as_str() == Some("c"));
+    let only_c = cluster.config_file().with_file_name("c.toml");
+    fs::write(&only_c, config.to_string()).unwrap();
+    let mut finish = ROOKERY.command();
+    finish.args(["upgrade", "--finish", "--wait", "1", "--config"]).arg(only_c);
+    let output = tokio::task::spawn_blocking(move || finish.output()).await.unwrap().unwrap();
+    assert!(output.status.success(), "{output:?}");
     cluster.node_ready("c").await;
     rises(&cluster, FLOOR).await;
     traffic.goes_on(50).await;

@@ -46,6 +46,8 @@ pub struct Situation {
     pub zones: Zones,
     /// Number of shards without a leader.
     pub leaderless: usize,
+    /// Level of the shards, which an added node must allow.
+    pub level: u8,
     /// Estimated size of one shard on disk, in bytes.
     pub shard_bytes: u64,
     /// Free disk space of the nodes that have reported it, in bytes.
@@ -267,8 +269,9 @@ fn add(next: &mut ClusterMap, names: &[String], situation: &Situation) -> Result
         }
         let waiting = situation.waiting.iter().find(|waiting| waiting.contact.name == *name);
         let waiting = waiting.ok_or_else(|| Refused::NotWaiting(name.clone()))?;
-        if waiting.newest_level < FLOOR {
-            return Err(Refused::Outdated(name.clone(), FLOOR));
+        let level = situation.level.max(FLOOR);
+        if waiting.newest_level < level {
+            return Err(Refused::Outdated(name.clone(), level));
         }
         next.last = next.last.next();
         if !next.zones.is_empty() {

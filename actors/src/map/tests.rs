@@ -183,6 +183,14 @@ fn a_rebalance_adopts_the_zones_of_all_nodes_or_of_none() {
 }
 
 #[test]
+fn a_node_of_the_previous_release_joins_only_until_the_level_rises() {
+    let map = created("abc");
+    let add = |level| plan(&map, &nodes("d", ""), &Situation { level, ..situation(&map, "") });
+    assert_eq!(add(FLOOR).err(), None);
+    assert_eq!(add(FLOOR + 1), Err(Refused::Outdated("d".into(), FLOOR + 1)));
+}
+
+#[test]
 fn a_node_joins_a_cluster_with_zones_only_with_its_own() {
     let map = rebalance(&created("abcdef"), "xxyyzz").unwrap();
     let replace = |newest_level, zone: Option<&str>| {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use actors::clock;
-use rookery::admin::{ClusterView, NodeState, Part, is_stopped_by_damage, needed};
+use rookery::admin::{ClusterView, LevelView, NodeState, Part, is_stopped_by_damage, needed};
 use rookery::config::Config;
 use tokio::time::sleep;
 
@@ -186,15 +186,16 @@ fn stop_of(view: &ClusterView, name: &str) -> Stop {
     }
 }
 
-/// Waits until the replicas of a node have the newest level, and returns its view.
-pub(super) async fn wait_for_newest_level(
+/// Waits until the replicas of a node have reached a level, and returns its view.
+pub(super) async fn wait_for_level(
     admin: &AdminClient,
     patience: Duration,
+    is_reached: fn(&LevelView) -> bool,
 ) -> Result<ClusterView, Failure> {
     let deadline = clock::monotonic() + patience;
     while clock::monotonic() < deadline {
         let view = admin.cluster().await?;
-        if view.level.as_ref().is_none_or(|level| level.next.is_none()) {
+        if view.level.as_ref().is_none_or(is_reached) {
             return Ok(view);
         }
         sleep(PAUSE).await;

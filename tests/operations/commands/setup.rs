@@ -8,7 +8,7 @@ use testkit::cluster::ports::Addresses;
 use testkit::deadline::{PATIENCE, eventually};
 
 use super::machine::Machine;
-#[cfg(debug_assertions)]
+
 #[test]
 fn a_dry_run_and_failed_checks_change_nothing() {
     let machine = Machine::new();
@@ -165,4 +165,48 @@ fn a_relay_on_loopback_and_a_changed_mode_are_reported() {
     machine.expect("setup chat.test --dir . --behind-proxy", 2, &["Move a server behind a proxy"]);
     machine.write("cluster.toml", &machine.read("cluster.toml").replace("turn_address", "#"));
     machine.expect("check", 0, &["turn_listen", "no other machine reaches the relay"]);
+}
+
+/// A debug build stands for the previous version, and the clock of the node for the week.
+#[cfg(debug_assertions)]
+#[tokio::test]
+async fn a_new_level_waits_for_a_week_across_restarts_or_for_the_operator() {
+    use actors::level::{FLOOR, NEWEST};
+
+    const DAY_MS: u64 = 86_400_000;
+    let _share = capacity::reserve(Load::Light);
+    let (held, risen) = (format!("level {FLOOR}; {NEWEST} follows on"), format!("level {NEWEST}"));
+    for waits in [true, false] {
+        let machine = Machine::new();
+        machine.setup_behind_proxy("chat.test");
+        let start = async |newest: u8, day: u64| {
+            machine.write("clock", &(day * DAY_MS).to_string());
+            let mut command = crate::ROOKERY.rising_after(0);
+            command.env("ROOKERY_LEVEL_NEWEST", newest.to_string());
+            command.env("ROOKERY_CLOCK_OFFSET_FILE", machine.path("clock"));
+            let node = machine.start_with(command, "a");
+            machine.ready().await;
+            node
+        };
+        let shows = async |text: &str| {
+            let line = async || {
+                machine.run("status").1.lines().find(|it| it.starts_with(text)).map(str::to_owned)
+            };
+            eventually(text, line).await
+        };
+        drop(start(FLOOR, 0).await);
+        let node = start(NEWEST, 0).await;
+        let week = shows(&held).await;
+        shows("  not available until then: ").await;
+        if waits {
+            drop(node);
+            let node = start(NEWEST, 6).await;
+            assert_eq!(shows(&held).await, week);
+            drop(node);
+            let _node = start(NEWEST, 8).await;
+            shows(&risen).await;
+        } else {
+            machine.expect("upgrade --finish", 0, &[&risen]);
+        }
+    }
 }

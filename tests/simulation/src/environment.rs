@@ -1,6 +1,6 @@
 //! Environment of the simulated nodes: time, random numbers, network, disks and event queue.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -245,6 +245,8 @@ pub(crate) struct Counts {
     pub(crate) weeks_off: u64,
     /// Nodes that crashed during the rise from an old level.
     pub(crate) crashed_rises: u64,
+    /// Nodes that were upgraded among the faults.
+    pub(crate) upgrades: u64,
     /// Versions of the cluster map, and replicas that were deleted after their shard had moved.
     pub(crate) versions: u64,
     pub(crate) discards: u64,
@@ -289,6 +291,7 @@ impl Counts {
         self.typing += other.typing;
         self.weeks_off += other.weeks_off;
         self.crashed_rises += other.crashed_rises;
+        self.upgrades += other.upgrades;
         self.versions += other.versions;
         self.discards += other.discards;
         self.zones_lost += other.zones_lost;
@@ -318,8 +321,14 @@ impl Counts {
             refused,
         ];
         let of_users = [self.notices, self.copies, self.presence, self.typing];
-        let of_operators =
-            [self.weeks_off, self.crashed_rises, self.versions, self.discards, self.zones_lost];
+        let of_operators = [
+            self.weeks_off,
+            self.crashed_rises,
+            self.upgrades,
+            self.versions,
+            self.discards,
+            self.zones_lost,
+        ];
         let of_defects = [
             self.unfit,
             self.sent_away,
@@ -387,6 +396,8 @@ pub(crate) struct Environment {
     pub(crate) off_ms: u64,
     /// Whether the disks began with the data of an old level.
     pub(crate) is_old: bool,
+    /// Nodes that run the previous release.
+    pub(crate) outdated: BTreeSet<usize>,
     pub(crate) counts: Counts,
     /// Last arrival time by client and direction (`true` to the node), so that frames stay in
     /// order.
@@ -430,6 +441,7 @@ impl Environment {
             defects: Defects::default(),
             off_ms: 0,
             is_old: false,
+            outdated: BTreeSet::new(),
             counts: Counts::default(),
             sockets: BTreeMap::new(),
         }

@@ -4,8 +4,9 @@
 //! Time, network, disks, clients and crashes are simulated. Equal seeds give equal runs.
 //!
 //! A run injects faults of nodes, disks, zones, clocks, links, clients and groups. A third of the
-//! runs begin with the disks of an old level, and crash nodes during the rise. Then all faults are
-//! repaired, and every message must arrive once and in order. More stages follow:
+//! runs begin with the disks of an old level, and crash nodes during the rise. A sixth upgrade
+//! their nodes from the previous release. Then all faults are repaired, and every message must
+//! arrive once and in order. More stages follow:
 //!
 //! - If each shard can spare a node, the promises about time are checked with the product's timers.
 //!   After a killed process, messages have their check marks within 2 s. Beside degraded nodes,
@@ -46,6 +47,7 @@ mod oracle;
 mod overload;
 mod planted_bugs;
 mod progress;
+mod rolling_upgrade;
 mod sockets;
 #[cfg(test)]
 mod tests;

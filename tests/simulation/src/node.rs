@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::old_cluster;
+use super::{old_cluster, rolling_upgrade};
 use actors::clock;
 use actors::cluster::{Class, Inbound as _};
 use actors::codec;
@@ -15,7 +15,7 @@ use actors::ids::{
     BootId, Incarnation, NodeId, ReplicaId, Seq, SessionId, ShardId, Timestamp, UserId,
 };
 use actors::incarnation::rules::{Effect, Note, Rules};
-use actors::level::{KnownLevels, NEWEST};
+use actors::level::KnownLevels;
 use actors::mailbox::change::{Change, Outcome};
 use actors::mailbox::rules::Policy;
 use actors::mailbox::{self, send_queue};
@@ -160,7 +160,7 @@ impl Node {
         let notices = Arc::new(Mutex::new(Vec::new()));
         let told = Arc::clone(&notices);
         let tell = move |notice| told.lock().unwrap_or_else(PoisonError::into_inner).push(notice);
-        let levels = KnownLevels::new(NEWEST, []);
+        let levels = rolling_upgrade::levels(env, index);
         let (drive, settings) = (
             env.disks[index].clone(),
             settings(env, clock.clone(), levels.clone(), Arc::new(tell)),
@@ -487,6 +487,7 @@ impl Node {
             let checked = self.checked.insert(shard, applied).unwrap_or(applied);
             if applied != checked {
                 old_cluster::check(replica, env.shards);
+                rolling_upgrade::check(replica, env);
                 env.oracle.applied(replica, checked, &env.disks);
                 replica.state().check();
             }

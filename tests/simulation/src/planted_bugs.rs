@@ -69,7 +69,7 @@ fn rules() -> [PlantedBug; 0] {
 
 /// Returns the production rules that can be broken.
 #[cfg(debug_assertions)]
-fn rules() -> [PlantedBug; 30] {
+fn rules() -> [PlantedBug; 31] {
     [
         bug(Plant::Rule(Mutant::ForgetsMessages), 0, 10, "per row"),
         bug(Plant::Rule(Mutant::LosesWatermark), 11, 60, "is stored twice"),
@@ -88,6 +88,7 @@ fn rules() -> [PlantedBug; 30] {
         bug(Plant::Rule(Mutant::StoresLate), 73, 300, "beyond the end of the log"),
         bug(Plant::Rule(Mutant::FetchesNext), 0, 20, "without the previous entry"),
         bug(Plant::Rule(Mutant::AcceptsOldCopies), 12, 100, "out of range"),
+        bug(Plant::Rule(Mutant::RisesEarly), 4, 20, "has risen before an upgrade"),
         bug(Plant::Rule(Mutant::ServesBelowFloor), 0, 10, "serves below the floor"),
         bug(Plant::Rule(Mutant::RulesOfProgram), 7, 20, "has followed newer rules"),
         bug(Plant::Rule(Mutant::ExpiresWhileOff), 0, 60, "expired too early"),

@@ -20,6 +20,7 @@ use super::node::{Node, node_id};
 use super::old_cluster::{self, begins_old};
 use super::operator::{Changes, MACHINES};
 use super::progress::Outages;
+use super::rolling_upgrade::begins_with_previous;
 
 pub(crate) const MS: u64 = 1_000;
 pub(crate) const SECOND: u64 = 1_000 * MS;
@@ -176,6 +177,9 @@ fn configure(env: &mut Environment, changes: Option<Changes>) {
             old_cluster::fill_disks(env);
         }
     }
+    if begins_with_previous(env) {
+        env.outdated = (0..nodes).collect();
+    }
 }
 
 impl World {
@@ -320,6 +324,7 @@ impl World {
             self.env.after(100 * MS, Event::Start(index));
         } else if self.nodes[index].is_none() && self.env.knows(index, index) {
             self.boots += 1;
+            self.upgrade_sometimes(index, self.boots);
             let wall = self.clocks[index];
             self.nodes[index] = Some(Node::start(index, self.boots, wall, &mut self.env));
         }
@@ -431,6 +436,7 @@ impl World {
         self.reunite();
         self.full.fill(0);
         self.env.network.loss_in_1000 = 0;
+        self.upgrade_all();
         for index in 0..self.nodes.len() {
             self.start(index);
             if let Some(boot) = self.nodes[index].as_ref().map(|node| node.boot) {
