@@ -1,5 +1,6 @@
 //! `rookery check`: validates a configuration file, and the level of the nodes that run with it here.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,8 +11,11 @@ use rookery::config::Config;
 use rookery::http::tls;
 use rookery::pages;
 use serde_json::json;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
-use super::admin::cluster_view;
+use super::admin::cluster_view::{self, ViewError};
+use super::admin::http::RequestError;
 use super::installation::config_file;
 use super::output::plural;
 use super::{Failure, Outcome, say};
@@ -59,7 +63,21 @@ async fn check_running_nodes(config: &Config) -> Outcome {
     for node in config.nodes.iter().filter(|node| node.data.join("node.id").exists()) {
         let asked =
             cluster_view::ask(&node.admin_url(), Some(tokens.newest()), ANSWER_WITHIN).await;
-        let Ok((_, view)) = asked else { continue };
+        let view = match asked {
+            Ok((_, view)) => view,
+            Err(ViewError::Request(silence @ RequestError::TimedOut(_)))
+                if accepts_connections(node.admin_listen).await =>
+            {
+                return Err(Failure::new(format!(
+                    "cannot check the version and level of node {}: {} accepts connections, but \
+                     gives {silence}\n  to do: the node is overloaded or frozen; repeat the command \
+                     when it answers, or stop the node first",
+                    node.name, node.admin_listen
+                )));
+            }
+            // The node is stopped, or its settings have been edited since its start.
+            Err(_) => continue,
+        };
         let own = view.nodes.iter().find(|other| other.name == node.name);
         let Some(version) = own.and_then(|own| own.version.as_deref()) else { continue };
         if let Some(way) = way_to_floor(version, view.level.map(|level| level.current)) {
@@ -70,6 +88,11 @@ async fn check_running_nodes(config: &Config) -> Outcome {
         }
     }
     Ok(())
+}
+
+/// Returns whether a process listens at an address. One that leads nowhere times out, too.
+async fn accepts_connections(address: SocketAddr) -> bool {
+    matches!(timeout(ANSWER_WITHIN, TcpStream::connect(address)).await, Ok(Ok(_)))
 }
 
 /// Returns the steps for a node with this version and level, unless it needs none.

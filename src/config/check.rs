@@ -62,8 +62,12 @@ fn ranges(findings: &mut Findings, page: &Page<'_>) {
     for (key, range) in RANGES {
         if let Some(value) = page.number(key).filter(|value| !range.contains(value)) {
             let (low, high) = (range.start(), range.end());
-            findings
-                .wrong(*key, format!("must be a whole number from {low} to {high}, not {value}"));
+            let mut what = format!("must be a whole number from {low} to {high}, not {value}");
+            if *key == "cluster.level_max" && value < *low {
+                what += "; remove the setting, restart each node with the previous version, and run \
+                         `rookery upgrade --finish`";
+            }
+            findings.wrong(*key, what);
         }
     }
 }

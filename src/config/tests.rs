@@ -42,6 +42,11 @@ fn check(from: &str, to: &str, key: &str, says: &str) {
 }
 
 #[test]
+fn a_level_below_the_floor_is_refused_with_the_way_to_raise_it() {
+    check("#level_max = 250", "level_max = 5", "cluster.level_max", "`rookery upgrade --finish`");
+}
+
+#[test]
 fn a_url_with_a_path_is_accepted_with_a_warning() {
     let warnings = |url: &str| {
         let text = format!(

@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use super::installation::{Installation, clear, copy};
 use crate::cli::{Failure, Outcome, cannot};
@@ -138,7 +138,13 @@ pub(super) fn check_way_back(program: &Path, config: &Path) -> Outcome {
 
 /// Returns the errors that a program finds in a configuration, if it refuses the file.
 pub(super) fn config_refusal(program: &Path, config: &Path) -> Option<String> {
-    output(Command::new(program).arg("check").arg(config)).err()
+    let mut check = Command::new(program);
+    match check.arg("check").arg(config).stdin(Stdio::null()).output() {
+        // Code 1 means that the running node does not answer, which is a reason to go back.
+        Ok(ended) if matches!(ended.status.code(), Some(0 | 1)) => None,
+        Ok(ended) => Some(errors_of(&ended)),
+        Err(error) => Some(format!("{}: {error}", program.display())),
+    }
 }
 
 /// Asks a program for its version.
@@ -163,8 +169,12 @@ fn output(command: &mut Command) -> Result<String, String> {
     if ended.status.success() {
         return Ok(String::from_utf8_lossy(&ended.stdout).into_owned());
     }
+    Err(errors_of(&ended))
+}
+
+fn errors_of(ended: &Output) -> String {
     let errors = String::from_utf8_lossy(&ended.stderr).trim().replace('\n', "\n  ");
-    Err(if errors.is_empty() { ended.status.to_string() } else { errors })
+    if errors.is_empty() { ended.status.to_string() } else { errors }
 }
 
 #[cfg(test)]

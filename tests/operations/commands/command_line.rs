@@ -1,6 +1,7 @@
 //! Command line: the commands of `rookery` work as documented, and their errors say what to do.
 
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::mpsc;
@@ -322,6 +323,26 @@ async fn configuration_errors_name_file_line_and_key() {
     assert_eq!(unknown.status.code(), Some(2));
     let missing = run(&["check", "no-such-file.toml"]);
     assert_eq!(missing.status.code(), Some(2));
+}
+
+#[test]
+fn check_fails_for_a_frozen_node_but_not_for_a_stopped_one_or_a_refused_token() {
+    let cluster = Cluster::prepared(ROOKERY, 1, "");
+    std::fs::create_dir_all(cluster.data("a")).unwrap();
+    std::fs::write(cluster.data("a").join("node.id"), "").unwrap();
+    assert_eq!(cluster.run(&["check"]).0, Some(0), "stopped");
+
+    let node = TcpListener::bind(cluster.admin_url("a").trim_start_matches("http://")).unwrap();
+    std::thread::scope(|scope| {
+        let check = scope.spawn(|| cluster.run(&["check"]));
+        let (mut socket, _) = node.accept().unwrap();
+        BufReader::new(&socket).lines().find(|line| line.as_ref().unwrap().is_empty());
+        socket.write_all(b"HTTP/1.1 401 Unauthorized\r\ncontent-length: 0\r\n\r\n").unwrap();
+        assert_eq!(check.join().unwrap().0, Some(0), "refused token");
+    });
+
+    let (code, why) = cluster.run(&["check"]);
+    assert!(code == Some(1) && why.contains("no response") && why.contains("to do"), "{why}");
 }
 
 #[tokio::test]
