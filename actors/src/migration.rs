@@ -1,6 +1,6 @@
 //! Migration: takes a shard from any older level to the [floor](crate::level::FLOOR).
 //!
-//! Owns      the table of all rules and forms that differ below the floor.
+//! Owns      the table of all rules and forms that differ between the levels.
 //! Promises  an old log entry has the result that it had in its release. All replicas finish the old
 //!           entries under the old rules, and rise at one index.
 //! Never     converts a disk. Each replica has its checkpoint at another index, so each would apply
@@ -108,4 +108,8 @@ since! {
     reports_unaddressed_messages,
     /// Leaving a group appends a row to the additions, instead of rewriting them.
     appends_ended_additions;
+
+    7:
+    /// A user's erasure of a group message also reaches the members who have joined after it.
+    erases_for_later_members;
 }

@@ -57,7 +57,7 @@ impl Mailbox {
         effects: &mut Vec<Effect>,
     ) {
         if let (Some(group), Notice::Member(access)) = (&mut self.group, notice) {
-            group.mark_bot(by, access);
+            group.mark_bot(by, access, now.level);
             self.send_group_receipts(now, effects);
         } else {
             self.features.follow_owner(by, notice, now, effects);

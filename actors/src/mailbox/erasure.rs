@@ -21,7 +21,8 @@
 //! 4. `message.rs` checks the permission: authors may erase within `erase_hours`, and admins of a
 //!    group at any time. It hides the message, and sends an envelope to each mailbox with a copy.
 //!    Envelopes keep their order, so an erasure never overtakes the copy. A group also reaches its
-//!    former members (`features/groups/former_members.rs`).
+//!    former members (`features/groups/former_members.rs`), and those who joined after the message:
+//!    an admin may have shared the history with them, which the nodes cannot know.
 //! 5. Each user's mailbox hides its copy and logs `EntryKind::Erased`. Devices get that entry as
 //!    the event `erased`, and delete their own copy. A device that misses it has a gap
 //!    (`features/gaps/mod.rs`), unless the message is a silent one between two users.

@@ -149,7 +149,7 @@ async fn erased_group_messages_are_gone_for_all_members() {
 }
 
 #[tokio::test]
-async fn an_admin_without_a_copy_can_erase_a_message() {
+async fn a_later_admin_can_erase_a_message_and_gets_the_event() {
     let cluster = shared().await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;
@@ -162,7 +162,9 @@ async fn an_admin_without_a_copy_can_erase_a_message() {
     let role = json!({"group": group, "user": bob.name, "role": "admin"});
     a.request("group.role", role).await.unwrap();
     b.request("erase", json!({"conv": conv, "mid": sent["mid"]})).await.unwrap();
-    assert_eq!(a.event("erased").await["d"]["mid"], sent["mid"]);
+    for socket in [&mut a, &mut b] {
+        assert_eq!(socket.event("erased").await["d"]["mid"], sent["mid"]);
+    }
 }
 
 #[tokio::test]

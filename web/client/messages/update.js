@@ -198,9 +198,12 @@ export class Update {
       addExpired(summary, expiredRanges(d.expired));
     } else if (ev === "read") this.#readEvent(conv, seq, n);
     else if (ev === "group") this.#groupChange(d, n);
-    else if (ev === "erased")
-      this.#erase(conv, mid, { isSilent: areGapsKnown && hasAllMessages(this.#conversation(conv).summary) }, seq);
-    else if (ev === "expired") {
+    else if (ev === "erased") {
+      const { summary } = this.#conversation(conv);
+      // A message from before the membership can still arrive in a shared history. Not all devices have seen the addition.
+      const isOlder = conv[0] === "g" && seq < (summary.joined?.seq ?? Infinity);
+      this.#erase(conv, mid, { isSilent: areGapsKnown && !isOlder && hasAllMessages(summary) }, seq);
+    } else if (ev === "expired") {
       addExpired(this.#changing(conv).summary, [[seq - 1, seq]]);
       const row = this.#rows.find(conv, mid);
       if (row && isErasable(row)) this.#rows.mergeMessage({ ...row, refusal: NOT_FETCHED });

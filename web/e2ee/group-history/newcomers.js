@@ -58,7 +58,7 @@ export class Newcomers {
     return this.change(conv, user, (old) => old && FINISHED);
   }
 
-  /** Notes an erasure for those who may have got the message from this device. No node tells them. @param {Row} row */
+  /** Notes an erasure for those who may have got the message from this device. Below level 7, no node tells them. @param {Row} row */
   async erase({ conv, mid = "", at }) {
     for (const { user, joinedAt = 0 } of await this.all(conv)) {
       if (at <= joinedAt)

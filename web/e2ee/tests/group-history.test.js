@@ -6,7 +6,7 @@ import { allMessages } from "../../client/search/archive.js";
 import { timeText } from "../../client/model/row.js";
 import { memoryStore } from "../../client/rookery.js";
 import { isLive, open, skip, start, until } from "../../client/tests/cluster.js";
-import { eventually } from "../../tests/support/eventually.js";
+import { becomes, eventually } from "../../tests/support/eventually.js";
 import { storeCopies } from "../chat-rows.js";
 import { openSeal } from "../seal.js";
 import { pack, unpack } from "../streams.js";
@@ -25,9 +25,9 @@ after(async () => {
 const nameFor = (name) => `${name}-${crypto.randomUUID().slice(0, 8)}`;
 
 /** Opens an encrypted chat. With the stores of a closed one, it is the same device. */
-async function enter(user, stores = [memoryStore(), memoryStore()]) {
+async function enter(user, stores = [memoryStore(), memoryStore()], url = cluster.urls[0]) {
   const seal = { close: (conv, content) => keys.close(conv, content), open: (message) => keys.open(message) };
-  const chat = open(cluster.urls[0], user, { store: stores[0], seal });
+  const chat = open(url, user, { store: stores[0], seal });
   const keys = openSeal(chat, stores[1]);
   const close = () => {
     keys.stop();
@@ -49,6 +49,19 @@ const sees = async ({ chat }, { conv }, text) =>
   written(await until(chat.talk(conv).messages, (all) => bodies(all).includes(text)));
 
 const isOffered = ({ keys }, { conv }, { user }) => until(keys.history(conv), ({ offers }) => offers.includes(user));
+
+/** Returns the stored messages and relations of a device as one text. */
+const storedBy = async ({ stores }) =>
+  JSON.stringify(await Promise.all(["messages", "notes"].map((table) => rowsIn(stores[0], table))));
+
+/** Opens a further device of a user, and waits until it has the earlier messages. */
+async function addDevice({ user, keys }) {
+  const device = await enter(user);
+  await until(keys.requests, ({ length }) => length);
+  await keys.approve(device.chat.me.value.device, device.keys.device.value.digits);
+  await until(device.keys.earlier, ({ state }) => state === "done");
+  return device;
+}
 
 /** Creates a group with one message. */
 async function groupOf(admin, members, on = true) {
@@ -99,9 +112,7 @@ test("a new member gets the history as the admin's word, and so does a later dev
   const [first, { body, edited, reactions }, file] = shared;
   assert.deepEqual([body, edited, reactions], ["Corrected", true, [{ emoji: "👍", users: [ann.user] }]]);
   assert.equal(await (await cat.chat.openFile(file)).text(), "Flour");
-  const stored = async () =>
-    JSON.stringify(await Promise.all(["messages", "notes"].map((table) => rowsIn(cat.stores[0], table))));
-  assert.doesNotMatch(await stored(), /Secret/);
+  assert.doesNotMatch(await storedBy(cat), /Secret/);
   assert.equal(cat.chat.unread.value, 0);
   assert.deepEqual(
     cat.chat.conversations.value.map(({ conv }) => conv),
@@ -110,17 +121,49 @@ test("a new member gets the history as the admin's word, and so does a later dev
 
   await cat.chat.talk(group.conv).send({ body: "Answer", replyTo: first, client: { shared_by: ann.user } });
   assert.equal((await sees(bob, group, "Answer")).at(-1).sharedBy, undefined);
-  await ofBob.erase(typo);
-  await eventually(async () => !(await stored()).includes("Corrected"));
 
-  const laptop = await enter(cat.user);
-  await until(cat.keys.requests, ({ length }) => length);
-  await cat.keys.approve(laptop.chat.me.value.device, laptop.keys.device.value.digits);
-  await until(laptop.keys.earlier, ({ state }) => state === "done");
+  const laptop = await addDevice(cat);
   assert.equal((await sees(laptop, group, "Before"))[0].sharedBy, ann.user);
   await until(laptop.keys.history(group.conv), ({ on }) => on);
   for (const { chat } of [bob, cat, laptop])
     await until(chat.talk(group.conv).pins, ([pin]) => pin?.message.body === "Last" && pin.by === ann.user);
+});
+
+test("an erasure reaches shared history while the device that shared it is away", { skip }, async () => {
+  const [ann, bob, cat] = await enterAll("ann", "bob", "cat");
+  const group = await groupOf(ann, [bob]);
+  await sees(bob, group, "Before");
+  const ofBob = bob.chat.talk(group.conv);
+  const code = await ofBob.send("Door code");
+  await ofBob.edit(code, "Door code 2");
+  await sees(ann, group, "Door code 2");
+  await group.add(cat.user);
+  await sees(cat, group, "Door code 2");
+  ann.close();
+  await ofBob.erase(code);
+  await eventually(async () => !(await storedBy(cat)).includes("Door code"));
+});
+
+test("an erasure holds against a history that arrives later, also on a later device", { skip }, async () => {
+  const [ann, cat] = await enterAll("ann", "cat");
+  const group = await groupOf(ann, [], false);
+  const { conv } = group;
+  const code = await group.send("Door code");
+  const shown = await sees(ann, group, "Door code");
+  const messages = await Promise.all(shown.map(({ mid }) => ann.chat.messages.find(conv, mid)));
+  await group.add(cat.user);
+  // This device has not seen the addition.
+  const tablet = await addDevice(cat);
+  await group.erase(code);
+  for (const { stores } of [cat, tablet]) await becomes(() => rowsIn(stores[0], "erasures"), [{ conv, mid: code.mid }]);
+  const laptop = await addDevice(cat);
+  assert.equal(await laptop.chat.messages.isGone(conv, code.mid), true);
+  // The admin's device has read this part before the erasure.
+  await ann.chat.talk(`u:${cat.user}`).send({ kind: ".shared", body: JSON.stringify({ conv, messages }) });
+  for (const device of [cat, tablet, laptop]) {
+    await sees(device, group, "Before");
+    assert.doesNotMatch(await storedBy(device), /Door code/);
+  }
 });
 
 test("a member whom a node invents gets no history, and one with a link gets it after consent", { skip }, async () => {
@@ -142,12 +185,19 @@ test("a member whom a node invents gets no history, and one with a link gets it 
 });
 
 test("the history and its erasures are sent after a first share, too", { skip }, async (t) => {
+  // At this level, only the admin's device tells later members of an erasure. A debug build can stay there.
+  const old = await start(1, "", { url: "", env: { ...process.env, ROOKERY_LEVEL_NEWEST: "6" } });
+  const names = ["ann", "bob", "cat"];
+  const [ann, bob, cat] = await Promise.all(names.map((name) => enter(nameFor(name), undefined, old.urls[0])));
+  t.after(() => {
+    for (const { close } of [ann, bob, cat]) close();
+    return old.stop();
+  });
   // A browser wraps a delay of `0 - Date.now()` to 32 bits, which makes days of it on half of all dates.
   const realTimeout = setTimeout;
   const wrapped = (run, ms, ...rest) =>
     ms < -(2 ** 31) ? realTimeout(run, 2 ** 30).unref() : realTimeout(run, ms, ...rest);
   t.mock.method(globalThis, "setTimeout", wrapped);
-  const [ann, bob, cat] = await enterAll("ann", "bob", "cat");
   const group = await groupOf(ann, []);
   const code = await group.send("Door code");
   await group.add(bob.user);

@@ -17,6 +17,7 @@
 //    it, so its first visit counts as the delivery of all that has not expired. A user who blocks the author does not count.
 // 7. A text *ends* with its timer, and on each device that gets its erasure. Its edits end with it.
 // 8. An erasure and a change of a group are *changes*. A device *misses* one if it makes no visit before the change expires.
+//    An erasure also goes to those who have joined the group since its text.
 // 9. A group message of a blocked member is *muted*: neither its expiry nor that of its erasure leaves a gap.
 // 10. The author repeats an edit that has expired for a user, if that user still has the chain of that time.
 
@@ -371,7 +372,9 @@ export class Model {
   /** Rule 8: returns the times of the changes that a user gets in a conversation. */
   changesFor(user, conv) {
     const regroupings = this.#regroupings.filter((each) => each.conv === conv && each.users.has(user));
-    const erasures = this.textsFor(user, conv).flatMap(({ erasedAt }) => erasedAt ?? []);
+    const hasJoinedSince = (text) => regroupings.some(({ at }) => text.at <= at && at <= text.erasedAt);
+    const earlier = this.entries.filter((each) => each.conv === conv && hasJoinedSince(each));
+    const erasures = [...this.textsFor(user, conv), ...earlier].flatMap(({ erasedAt }) => erasedAt ?? []);
     return [...regroupings.map(({ at }) => at), ...erasures];
   }
 

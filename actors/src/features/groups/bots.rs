@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::Group;
 use crate::ids::UserId;
 use crate::message::bots::BotAccess;
+use crate::migration;
 
 /// Bots among the members and the former members.
 pub(crate) type GroupBots = BTreeMap<UserId, BotAccess>;
@@ -24,10 +25,12 @@ impl Group {
         self.bots = bots;
     }
 
-    /// Records that a member is a bot.
-    pub(crate) fn mark_bot(&mut self, user: &UserId, access: BotAccess) {
+    /// Records that a member is a bot. Its report can arrive after it has left.
+    pub(crate) fn mark_bot(&mut self, user: &UserId, access: BotAccess, level: u8) {
         if let Some(member) = self.members.get(user) {
             self.index.leave(user, member.at);
+            self.bots.insert(user.clone(), access);
+        } else if migration::erases_for_later_members(level) && self.former.contains_key(user) {
             self.bots.insert(user.clone(), access);
         }
     }

@@ -27,10 +27,15 @@ impl Group {
         lists.filter(|(_, members): &(_, std::sync::Arc<[UserId]>)| !members.is_empty()).collect()
     }
 
-    /// Returns the former members who were in the group at entry `seq`.
-    pub(crate) fn former_at(&self, seq: Seq) -> impl Iterator<Item = &UserId> {
-        let was_there = move |(from, to): &(Seq, Seq)| *from < seq && seq < *to;
-        self.former.iter().filter(move |(_, stay)| was_there(stay)).map(|(user, _)| user)
+    /// Returns the former members who left after entry `seq`, whenever they had joined.
+    pub(crate) fn left_after(&self, seq: Seq) -> impl Iterator<Item = &UserId> {
+        self.former.iter().filter(move |(_, (_, to))| seq < *to).map(|(user, _)| user)
+    }
+
+    /// Returns whether a present or former member was in the group at entry `seq`.
+    pub(crate) fn had_member_at(&self, user: &UserId, seq: Seq) -> bool {
+        self.joined.get(user).is_some_and(|from| *from < seq)
+            || self.former.get(user).is_some_and(|(from, to)| *from < seq && seq < *to)
     }
 
     /// Records the members that leave with entry `seq`. `low` is the newest dropped entry of the

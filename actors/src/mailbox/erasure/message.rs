@@ -136,14 +136,19 @@ impl Mailbox {
     ) {
         let Some(group) = &mut self.group else { return };
         let ErasureTarget { mid, seq, .. } = message;
-        let mut roster = group.roster_at(seq);
-        let is_told = |user: &&UserId| !group.is_writer(user) || tells_writer(user);
+        // Later members can have the message from a shared history, which has no disappearing ones.
+        let tells_later = if_missed == IfMissed::Gap && migration::erases_for_later_members(level);
+        let mut roster = if tells_later { group.roster() } else { group.roster_at(seq) };
+        let is_told = |user: &&UserId| match group.is_writer(user) {
+            true => group.had_member_at(user, seq) && tells_writer(user),
+            false => tells_later || group.had_member_at(user, seq),
+        };
         if !group.bots().is_empty() {
             let told = |members: &[UserId]| members.iter().filter(is_told).cloned().collect();
             let lists = roster.iter().map(|(shard, members)| (*shard, told(members)));
             roster = lists.filter(|(_, told): &(_, Arc<[UserId]>)| !told.is_empty()).collect();
         }
-        for user in group.former_at(seq).filter(is_told) {
+        for user in group.left_after(seq).filter(is_told) {
             let what = if_missed.envelope(message.clone(), level);
             effects.push(Effect::envelope(user.clone(), what));
         }

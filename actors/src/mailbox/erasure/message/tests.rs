@@ -32,26 +32,29 @@ struct World {
     sent: u64,
     held: Vec<Effect>,
     holds: bool,
+    level: u8,
 }
 
 impl World {
     fn new() -> Self {
-        let names = [user("ann"), user("bob"), user("cat"), UserId::of_group(&club())];
+        let names = [user("ann"), user("bob"), user("cat"), user("dan"), UserId::of_group(&club())];
         let mailboxes = names.map(|name| (name.clone(), Mailbox::new(name, Epoch(1))));
         let (held, holds) = (Vec::new(), false);
         let mailboxes = mailboxes.into();
-        let mut world = Self { mailboxes, clock: BEGIN, sent: 0, held, holds };
-        let call = Call::Create { title: "Club".into(), members: vec![user("bob"), user("cat")] };
-        let made = world.change("g:club", |group, now, effects| {
-            group.apply_group_call(&user("ann"), &call, 4, now, effects)
-        });
-        assert_eq!(made, Ok(()));
+        let mut world = Self { mailboxes, clock: BEGIN, sent: 0, held, holds, level: NEWEST };
+        world.call(&Call::Create { title: "Club".into(), members: vec![user("bob"), user("cat")] });
         world
     }
 
     fn now(&self) -> Now {
         let policy = Policy::default();
-        Now { level: NEWEST, wall: self.clock, cautious: self.clock, policy, large: LARGE_GROUP }
+        Now {
+            level: self.level,
+            wall: self.clock,
+            cautious: self.clock,
+            policy,
+            large: LARGE_GROUP,
+        }
     }
 
     fn of(&self, name: &str) -> &Mailbox {
@@ -116,6 +119,14 @@ impl World {
         self.change(of, |mailbox, now, effects| {
             mailbox.erase_message(&user(by), mid, since, None, now, effects)
         })
+    }
+
+    /// Lets ann change the group.
+    fn call(&mut self, call: &Call) {
+        let done = self.change("g:club", |group, now, effects| {
+            group.apply_group_call(&user("ann"), call, 4, now, effects)
+        });
+        assert_eq!(done, Ok(()));
     }
 
     fn entries(&self, name: &str) -> Vec<Entry> {
@@ -339,19 +350,41 @@ fn the_content_of_an_erased_message_leaves_the_disk() {
     }
 }
 
-#[test]
-fn a_former_member_loses_the_copy_and_a_new_one_hears_nothing() {
+/// Returns a world with a group message. Bob has left since, and dan has joined. Cat had left before.
+fn with_changed_members(ttl_s: Option<u32>) -> (World, MessageId) {
     let mut world = World::new();
-    let call = |world: &mut World, call: &Call| {
-        let done = world.change("g:club", |group, now, effects| {
-            group.apply_group_call(&user("ann"), call, 4, now, effects)
-        });
-        assert_eq!(done, Ok(()));
-    };
-    call(&mut world, &Call::Remove(vec![user("cat")]));
-    let mid = world.send("ann", "g:club", SECRET, None);
-    call(&mut world, &Call::Remove(vec![user("bob")]));
-    call(&mut world, &Call::Add(vec![user("cat")]));
-    assert_eq!(world.erase("ann", "g:club", mid), Ok(()));
-    assert_eq!((world.copies("bob", mid), world.copies("cat", mid)), ((0, 1, 1), (0, 0, 0)));
+    world.call(&Call::Remove(vec![user("cat")]));
+    let mid = world.send("ann", "g:club", SECRET, ttl_s);
+    world.call(&Call::Remove(vec![user("bob")]));
+    world.call(&Call::Add(vec![user("dan")]));
+    (world, mid)
+}
+
+#[test]
+fn an_erasure_reaches_former_members_and_from_level_7_later_ones() {
+    for (level, events) in [(6, 0), (NEWEST, 1)] {
+        for has_left_again in [false, true] {
+            let (mut world, mid) = with_changed_members(None);
+            world.level = level;
+            if has_left_again {
+                world.call(&Call::Remove(vec![user("dan")]));
+            }
+            assert_eq!(world.erase("ann", "g:club", mid), Ok(()));
+            let copies = ["bob", "cat", "dan"].map(|name| world.copies(name, mid));
+            assert_eq!(copies, [(0, 1, 1), (0, 0, 0), (0, 0, events)], "level {level}");
+        }
+    }
+}
+
+#[test]
+fn the_end_of_a_timer_reaches_no_later_member() {
+    let (mut world, mid) = with_changed_members(Some(60));
+    world.call(&Call::Add(vec![user("cat")]));
+    world.call(&Call::Remove(vec![user("dan")]));
+    world.clock = BEGIN.after(Duration::from_secs(60));
+    let ended = world.of("g:club").ended(world.clock);
+    world.change("g:club", |group, now, effects| group.end_messages(ended, now, effects));
+    assert_eq!((world.copies("ann", mid), world.copies("bob", mid)), ((0, 1, 1), (0, 1, 1)));
+    assert_eq!(world.copies("dan", mid), (0, 0, 0));
+    assert_eq!(world.copies("cat", mid), (0, 0, 0));
 }

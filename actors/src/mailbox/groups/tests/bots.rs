@@ -91,6 +91,38 @@ fn a_writer_gets_only_changes_and_its_own_messages() {
 }
 
 #[test]
+fn a_later_bot_hears_of_an_erasure_only_if_it_reads() {
+    for (access, erasures) in [(BotAccess::Write, 0), (BotAccess::Read, 1)] {
+        let mut club = Bench::with_bot(access);
+        club.create("ann", &[]).unwrap();
+        let sent = club.write("ann", "a1").unwrap();
+        club.call("ann", &Call::Add(users(&["dan"]))).unwrap();
+        // Without its row, the group does not know the author.
+        club.group.ledger.forget(usize::MAX, Number(u64::MAX));
+        let (mut effects, place) = (Vec::new(), Some(sent.seq));
+        club.group
+            .erase_message(&user("ann"), sent.mid, Timestamp(0), place, AT, &mut effects)
+            .unwrap();
+        club.settle(effects);
+        assert_eq!((club.erasures("ann"), club.erasures("dan")), (1, erasures));
+    }
+}
+
+#[test]
+fn a_writer_that_has_left_before_its_report_hears_of_no_earlier_message() {
+    let mut club = Bench::with_bot(BotAccess::Write);
+    club.create("ann", &[]).unwrap();
+    let mid = club.write("ann", "a1").unwrap().mid;
+    let mut effects = Vec::new();
+    for call in [Call::Add(users(&["dan"])), Call::Remove(users(&["dan"]))] {
+        club.group.apply_group_call(&user("ann"), &call, 4, AT, &mut effects).unwrap();
+    }
+    club.settle(effects);
+    club.erase("ann", mid);
+    assert_eq!((club.erasures("ann"), club.erasures("dan")), (1, 0));
+}
+
+#[test]
 fn a_bot_inherits_the_admin_role_only_without_people() {
     let mut club = Bench::with_bot(BotAccess::Read);
     club.create("ann", &["dan"]).unwrap();
