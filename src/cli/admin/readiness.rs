@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use hyper::StatusCode;
 use rookery::config::Node;
 use tokio::time::{sleep, timeout};
 
@@ -23,14 +24,22 @@ pub(crate) async fn passes(node: &Node, check: &str) -> bool {
         .is_ok_and(|(status, _)| status.is_success())
 }
 
-/// Waits until the node of a configuration file passes a health check.
+/// Returns whether the node has opened its data. Until then it passes `/healthz`, but refuses every
+/// other path as unavailable.
+async fn has_started(node: &Node) -> bool {
+    http::get(&node.admin_url(), "/", ANSWER_WITHIN)
+        .await
+        .is_ok_and(|(status, _)| status != StatusCode::SERVICE_UNAVAILABLE)
+}
+
+/// Waits until the node of a configuration file has started, and passes a health check.
 pub(crate) async fn wait_for(
     check: &str,
     config: &Path,
     node: &Node,
 ) -> Result<AdminClient, Failure> {
     let wait = async {
-        while !passes(node, check).await {
+        while !(passes(node, check).await && has_started(node).await) {
             sleep(PAUSE).await;
         }
     };
