@@ -22,6 +22,7 @@ import {
 } from "./outbox/withdrawals.js";
 import { People } from "./people/people.js";
 import { Privacy } from "./people/privacy.js";
+import { search } from "./search/search.js";
 import { History } from "./sources/history.js";
 import { StorageState } from "./storage/availability.js";
 import { Data } from "./storage/data.js";
@@ -450,8 +451,8 @@ export class Client {
   }
 
   /** @param {string} words @param {Conv} [within] @returns {AsyncGenerator<Message>} */
-  async *search(words, within) {
-    yield* (await import("./search/search.js")).search(this, words, { within });
+  search(words, within) {
+    return search(this, words, { within });
   }
 
   /** Shows changed rows. @param {Change[]} changes */

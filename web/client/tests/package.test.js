@@ -11,7 +11,7 @@ test("the library has not grown by accident", async () => {
   // These sizes are alarms for an unintended import. Raise one if its growth is intended, and never shorten a name or text.
   // Not counted: the parts that `import()` loads with their first use, which are media and encryption.
   const chat = await sizeOf("chat.js");
-  assert.ok(chat <= 72 * 1_024, `openChat has ${chat} bytes`);
+  assert.ok(chat <= 74 * 1_024, `openChat has ${chat} bytes`);
   const connection = await sizeOf("network/connection.js");
   assert.ok(connection <= 10 * 1_024, `openConnection has ${connection} bytes`);
 });
