@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use hyper::StatusCode;
 use rookery::config::Node;
 use tokio::time::{sleep, timeout};
 
@@ -24,22 +23,14 @@ pub(crate) async fn passes(node: &Node, check: &str) -> bool {
         .is_ok_and(|(status, _)| status.is_success())
 }
 
-/// Returns whether the node has opened its data. Until then it passes `/healthz`, but refuses every
-/// other path as unavailable.
-async fn has_started(node: &Node) -> bool {
-    http::get(&node.admin_url(), "/", ANSWER_WITHIN)
-        .await
-        .is_ok_and(|(status, _)| status != StatusCode::SERVICE_UNAVAILABLE)
-}
-
-/// Waits until the node of a configuration file has started, and passes a health check.
+/// Waits until the node of a configuration file passes a health check.
 pub(crate) async fn wait_for(
     check: &str,
     config: &Path,
     node: &Node,
 ) -> Result<AdminClient, Failure> {
     let wait = async {
-        while !(passes(node, check).await && has_started(node).await) {
+        while !passes(node, check).await {
             sleep(PAUSE).await;
         }
     };
