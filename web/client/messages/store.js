@@ -29,7 +29,7 @@ import { Update } from "./update.js";
 const IN_MEMORY = ["talks", "floors", "revisions", "deleted", "cuts", "purges", "self"];
 /** Key in the table `self` of the last position that this version has stored. Only for a store without locks. */
 const INDEXED_UP_TO = "unreadUpTo";
-/** Number of conversations whose indexes are derived in one write. */
+/** Number of conversations that are refreshed in one write. */
 const BATCH = 50;
 
 export class MessageStore extends MessageReader {
@@ -71,11 +71,16 @@ export class MessageStore extends MessageReader {
     }
   }
 
-  /** Derives the unread index again where an earlier release has written. @param {AbortSignal} [signal] */
-  async reindex(signal) {
-    const outdated = this.conversations.filter((conv) => this.isOutdated(conv));
-    const inputs = outdated.map((conv) => /** @type {const} */ ({ type: "refresh", conv }));
+  /** Derives the summaries of conversations again. @param {readonly Conv[]} convs @param {AbortSignal} [signal] */
+  async refresh(convs, signal) {
+    const inputs = convs.map((conv) => /** @type {const} */ ({ type: "refresh", conv }));
     while (inputs.length) await this.ingest(inputs.splice(0, BATCH), { signal });
+  }
+
+  /** Derives the unread index again where an earlier release has written. @param {AbortSignal} [signal] */
+  reindex(signal) {
+    const outdated = this.conversations.filter((conv) => this.isOutdated(conv));
+    return this.refresh(outdated, signal);
   }
 
   /**
