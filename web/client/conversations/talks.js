@@ -103,18 +103,15 @@ export class Talks {
   /** Emits the event `message` for received messages, unless they are read or gone by then, or muted and of no concern. @param {readonly Row[]} rows */
   announce(rows) {
     const { messages } = this.#chat;
-    const emit = async (/** @type {Conv} */ conv) => {
-      if (messages === this.#chat.messages)
-        await this.#emit(
-          conv,
-          rows.filter((row) => row.conv === conv),
-        );
-    };
-    for (const conv of new Set(rows.map((row) => row.conv)))
-      setTimeout(
-        () => emit(conv).catch((error) => console.warn("rookery: cannot announce messages:", error)),
-        NOTICE_AFTER,
-      );
+    /** @type {Map<Conv, Row[]>} */
+    const byConv = new Map(rows.map(({ conv }) => [conv, []]));
+    for (const row of rows) byConv.get(row.conv)?.push(row);
+    for (const [conv, received] of byConv) {
+      setTimeout(() => {
+        if (messages !== this.#chat.messages) return;
+        this.#emit(conv, received).catch((error) => console.warn("rookery: cannot announce messages:", error));
+      }, NOTICE_AFTER);
+    }
   }
 
   /** @param {Conv} conv @param {readonly Row[]} rows */
