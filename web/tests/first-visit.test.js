@@ -152,6 +152,21 @@ browserTest(
   { allowed: /status of 404 .*assets/ },
 );
 
+browserTest("a new account gets its name although the first sockets fail", async (visit) => {
+  const page = await (await visit.profile()).newPage();
+  let first;
+  await page.routeWebSocket("**/v1/socket", (socket) => {
+    first ??= Date.now();
+    // Longer than an action of the user waits for a connection.
+    if (Date.now() < first + 2_500) void socket.close();
+    else socket.connectToServer();
+  });
+  await page.goto(visit.url);
+  await visit.register(page, "Nora");
+  await page.getByRole("button", { name: "Settings" }).click();
+  await page.getByRole("button", { name: /^Nora/ }).waitFor();
+});
+
 browserTest("a name that is saved before the profile has arrived keeps the status", async (visit) => {
   const ann = await visit.plainClient("Ann");
   await ann.profile({ about: "At the lake" });

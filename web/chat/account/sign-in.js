@@ -244,7 +244,10 @@ export class SignIn extends LiveElement {
       recordLogin({ user, password });
       await this.chat.signIn({ user, password, register: creates });
       // With the right password, this can be an account that the user has created before.
-      if (creates && !(await this.chat.call("GET /v1/profile", {})).name) await this.chat.profile({ name });
+      if (!creates || (await this.chat.call("GET /v1/profile", {})).name) return;
+      // The chat has replaced this form, so the name must wait for a socket instead of being refused.
+      await /** @type {Client} */ (this.chat).requestWithRetry("profile", { name });
+      await this.chat.profile();
     };
     return this.run(signIn, (error) => errorOf(error, user, creates));
   }
