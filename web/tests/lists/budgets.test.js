@@ -74,14 +74,13 @@ browserTest("a small change costs little, however large the page is", async (vis
   const scene = new ChatScene(page, visit.url, visit.user("a"));
   visit.clients.push(scene);
   await scene.signUp();
-  const [short, long] = [await scene.addChat(SHORT), await scene.addChat(LONG)];
+  const long = await scene.addChat(LONG);
+  // The library keeps the messages of a chat that was open, so each sample opens another one.
+  const shorts = [];
+  while (shorts.length < SAMPLES) shorts.push(await scene.addChat(SHORT - shorts.length));
+  const [short] = shorts;
   await scene.fillList();
 
-  await assertBudget("open", async (earlier) => {
-    // The library keeps the messages of a chat that was open.
-    if (earlier) await scene.restart();
-    return countsOf(page, () => scene.open(short));
-  });
   const assertBudgetsOfTexts = async (partner) => {
     await scene.exchange(partner);
     await assertBudget("send", async () => {
@@ -90,7 +89,6 @@ browserTest("a small change costs little, however large the page is", async (vis
     });
     await assertBudget("receive", () => countsOf(page, () => scene.receive(partner)));
   };
-  await assertBudgetsOfTexts(short);
 
   await scene.open(long);
   await scene.scrollBack(LONG);
@@ -102,9 +100,16 @@ browserTest("a small change costs little, however large the page is", async (vis
   );
   await assertBudgetsOfTexts(long);
 
+  // This follows the texts, because the encryption reads its store for a while after the page's start.
+  await assertBudget("open", async (earlier) => {
+    await page.evaluate(() => (location.hash = ""));
+    await page.locator("talk-view").waitFor({ state: "detached" });
+    return countsOf(page, () => scene.open(shorts.at(-1 - earlier)));
+  });
+  await assertBudgetsOfTexts(short);
+
   // A check mark leaves the rest of its row alone, so a selected text stays selected.
   const { talk } = short;
-  await scene.open(short);
   short.stopReading();
   await scene.type();
   await scene.send(short);
