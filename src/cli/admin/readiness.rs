@@ -7,7 +7,7 @@ use rookery::config::Node;
 use tokio::time::{sleep, timeout};
 
 use super::{AdminClient, AdminOptions, http};
-use crate::cli::Failure;
+use crate::cli::{Failure, Outcome};
 
 /// Time for the start of the node.
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -29,8 +29,14 @@ pub(crate) async fn wait_for(
     config: &Path,
     node: &Node,
 ) -> Result<AdminClient, Failure> {
+    wait_until(node, async || passes(node, check).await).await?;
+    AdminClient::connect(&AdminOptions::of_file(config)).await
+}
+
+/// Waits until a condition holds that needs the start of the node.
+pub(crate) async fn wait_until(node: &Node, holds: impl AsyncFn() -> bool) -> Outcome {
     let wait = async {
-        while !passes(node, check).await {
+        while !holds().await {
             sleep(PAUSE).await;
         }
     };
@@ -40,6 +46,5 @@ pub(crate) async fn wait_for(
              rookery@{}`, and repeat the command",
             node.name
         ))
-    })?;
-    AdminClient::connect(&AdminOptions::of_file(config)).await
+    })
 }

@@ -164,6 +164,8 @@ pub(super) async fn run(
     if let Some(inviter) = inviter {
         inviter.add().await?;
     }
+    // A joining node passes `/healthz` at once, but ends its start only after it was added.
+    readiness::wait_until(node, async || node_change::view(&admin).await.is_ok()).await?;
     node_change::follow(admin, 0, |line| options.tell(format!("    {line}")), false).await?;
     let admin = readiness::wait_for("/readyz", &layout.config, node).await?;
     let _missing_after_a_repetition = fs::remove_file(layout.config.with_file_name(KEY_FILE));
