@@ -120,14 +120,29 @@ async fn records_at_their_limits_survive_eviction_restart_transfer_and_restore()
     assert_unchanged(&restored, "the restore").await;
 }
 
+/// Creates an account by its first login. A starved node closes its sockets, so this logs in again,
+/// as a client would.
+async fn create(url: &str, token: &str) {
+    let log_in = || async {
+        let mut socket = Socket::open(url, None).await.ok()?;
+        socket.ask("auth", json!({"token": token, "device": "phone"})).await.ok()?;
+        loop {
+            socket.read().await.ok()?;
+            if let Some((_, reply)) = socket.take_reply() {
+                socket.leave().await;
+                return reply.get("ok").map(drop);
+            }
+        }
+    };
+    eventually("the login should succeed", log_in).await;
+}
+
 /// Fills the blocked users and the mutes. Returns enough users for a full group.
 async fn fill_lists(cluster: &Cluster, owner: &Owner) -> Vec<String> {
     let names: Vec<String> = (1..1_024).map(|n| long(n, 64)).collect();
     for some in names.chunks(64) {
-        join_all(some.iter().map(async |name| {
-            Socket::login(&owner.url, &cluster.token(name), "phone").await.leave().await;
-        }))
-        .await;
+        join_all(some.iter().map(async |name| create(&owner.url, &cluster.token(name)).await))
+            .await;
     }
     for some in names[23..].chunks(50) {
         let block =
