@@ -18,8 +18,8 @@ const RUST_COSTS = join(LOGS, "rust-costs");
 /** Slots of a job of cargo. Two such jobs never run together, because they would wait for each other's lock. */
 const CARGO_SLOTS = 2;
 
-/** Web tests that `.ci/nightly` runs: the judge of the walks, and three machines. */
-const NIGHTLY_FILES = /^tests\/(walk\/judge|servers\/three-machines)\.test\.js$/;
+/** Web tests that `.ci/nightly` runs: the planted bugs of the walks and absences, and three machines. */
+const NIGHTLY_FILES = /^tests\/((walk|absences)\/judge|servers\/three-machines)\.test\.js$/;
 
 /** Targets of the second tier, such as `--test disks`. The alias `long-tests` lists them. */
 const LONG_TARGETS = [...read(".cargo/config.toml").matchAll(/"(--test|--bin)", "(\w+)"/g)].map(
