@@ -8,7 +8,7 @@ export { openConnection } from "./network/connection.js";
 export { judgeAnswer } from "./network/answers.js";
 export { race } from "./dial/race.js";
 export { Nodes, Refusal } from "./network/http.js";
-export { isUnreachable, untilReachable } from "./network/outage.js";
+export { isUnreachable, untilLive, untilReachable } from "./network/outage.js";
 export { live } from "./live.js";
 export { blobUrl } from "./media/blob-url.js";
 export { AREA_MAX, SIDE_MAX, drawPicture, isCanvasTrue } from "./media/canvas.js";

@@ -1,6 +1,6 @@
 // Group creation: asks whether to encrypt a new group without the members who have no keys, or despite its size.
 
-import { untilReachable } from "../../client/internal.js";
+import { untilLive } from "../../client/internal.js";
 import { formatList, t } from "../i18n/translation.js";
 import { ask } from "../ui/sheet.js";
 import { toastError } from "../ui/toast.js";
@@ -24,7 +24,7 @@ export async function createGroup(chat, title, members) {
   const answer = running?.device.value.state === "active" ? await askIfNeeded(running, members) : "needless";
   if (!answer) return undefined;
   // The library would wait for a minute.
-  await untilReachable(/** @type {Client} */ (chat));
+  await untilLive(/** @type {Client} */ (chat));
   const talk = await chat.createGroup(title, members);
   // The group exists, so a failure must not lead to a second one.
   if (answer === "encrypt") await running?.encryptGroup(talk.conv).catch(toastError);

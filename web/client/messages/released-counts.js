@@ -13,7 +13,7 @@ export const isIndexOutdated = ({ indexedAt, countedUpTo }, revision = 0) =>
 
 /** Returns a summary with what the rows cannot tell: the nodes' count, and the eras that are read. @param {Summary} stored @param {number} era Present era. @returns {Summary} */
 export function withoutReleasedCounts(stored, era) {
-  // A release also keeps `gone` when it stores a message in that range.
+  // Drops `gone`, too: a release does not reset it when it stores a message in that range.
   const { countedUpTo, isEstimate, mentions, seen, skipped, replies, pastUnread, carried, gone, ...rest } = stored;
   const { unread, recent, received, readUpTo, indexedAt, past } = stored;
   /** @type {Summary} */

@@ -11,7 +11,7 @@ import { timerDelay } from "../timer-delay.js";
 
 /** Shortest wait, while attempts reach no node. All times are in milliseconds. */
 const WAIT_MIN = 1_000;
-/** Longest wait, while attempts get no answer, or nodes refuse the login. */
+/** Longest wait, while attempts get no answer, nodes refuse the login, or missed events arrive. */
 const WAIT_MAX = 5_000;
 /** Time for all attempts of a request. */
 const RETRY_TIME = 60_000;
@@ -26,10 +26,12 @@ export const isInterrupted = ({ state, retryAt }) => state === "connecting" && !
 export const isUnreachable = (link) =>
   isInterrupted(link) && (!link.refusal || link.refusal.reasonCode === "unreachable");
 
+const isCatchingUp = (/** @type {Link} */ { state }) => state === "catching-up";
+
 /** Resolves at once, unless the socket reaches no node. Then rejects with `offline`, unless it connects in time. @param {Host} chat */
 export const untilReachable = (chat) => waitFor(chat, (link) => !isUnreachable(link));
 
-/** Like `untilReachable`, and also waits for the login and the missed events. @param {Host} chat */
+/** Like `untilReachable`, and also waits for the login, and some seconds for the missed events. @param {Host} chat */
 export const untilLive = (chat) => waitFor(chat, ({ state }) => state === "live");
 
 /**
@@ -87,6 +89,8 @@ async function waitFor(chat, isReady) {
       };
       ends.push(chat.link.subscribe(follow));
       ends.push(whenLasting(chat, isInterrupted, () => reject(offline())));
+      // A full store can hold up the missed events for any time, but the socket works.
+      ends.push(whenLasting(chat, isCatchingUp, () => resolve(undefined)));
       // The network may be back long before the next attempt is due.
       if (isInterrupted(first)) chat.share({ reconnect: true });
     });

@@ -178,6 +178,23 @@ test("an action outlasts a short interruption", { skip }, async (t) => {
   await eventually(() => group.group.value.title === "Sea" && group.group.value.status === "Calm");
 });
 
+test("an action is sent although a full store holds up the catch-up", { skip }, async (t) => {
+  const { ann, group, conv } = await scene(t);
+  await ann.cut();
+  await group.send("missed");
+  await until(group.messages, (all) => all.some(({ body, mid }) => body === "missed" && mid));
+  const full = t.mock.method(ann.store, "write", () => Promise.reject(new DOMException("", "QuotaExceededError"))).mock;
+  t.mock.method(console, "warn", () => {});
+  ann.isCut = false;
+  ann.chat.reconnect();
+  await until(ann.chat.link, ({ state }) => state === "catching-up");
+  const updating = ann.chat.talk(conv).update({ title: "Sea" });
+  await eventually(() => group.group.value.title === "Sea");
+  assert.equal(ann.chat.link.value.state, "catching-up");
+  full.restore();
+  await updating;
+});
+
 test("an action that has waited for a catch-up outlasts the change to another node", async ({ mock }) => {
   mock.timers.enable({ apis: ["Date"] });
   const link = live({ state: "catching-up" });

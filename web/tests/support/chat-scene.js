@@ -78,11 +78,11 @@ export class ChatScene {
     });
     await this.#page.evaluate(`(async (chat) => chat.data.commit(${JSON.stringify(summaries)}.map(({ conv, last }) =>
       ({ table: "talks", key: conv, row: { ...chat.talk(conv).summary, last, at: last.at } }))))(${CHAT})`);
-    await this.restart();
+    await this.#restart();
   }
 
   /** Loads the page anew, with the list. */
-  async restart() {
+  async #restart() {
     await this.#page.goto(this.#url);
     await ready(this.#page);
     // The first tap of a visit starts the speaker.
