@@ -58,6 +58,11 @@ class Model {
     );
   }
 
+  /** Whether a badge can depend on lost entries. A device that still has the node's count has followed no earlier log. */
+  mayCountLost(conv) {
+    return this.isTouched(conv) && !this.order.database.summary(conv)?.nodeCount;
+  }
+
   /** Whether a restore has dropped a timer that no later one replaces. */
   hasLostTimer(conv) {
     const { at = 0 } = this.#newestTimer(conv) ?? {};
@@ -88,7 +93,7 @@ class Model {
   unread(conv) {
     const { node } = this;
     const { database } = this.order;
-    if (this.isTouched(conv)) return database.unread(conv);
+    if (this.mayCountLost(conv)) return database.unread(conv);
     const isCounted = ({ mid }) =>
       !node.isErased(mid) || (database.summary(conv)?.nodeCount && node.isErased(mid, node.listedAt));
     return node.unread(conv).filter((row) => isCounted(row) && !this.isDeleted(row));
@@ -231,7 +236,7 @@ function checkList(model, tab, conv, expect) {
   if (!tab.isPresent) return;
   const counted = model.unread(conv);
   expect("wrong badge", unread === counted.length, `${unread} for ${counted.length}`);
-  const misread = model.isTouched(conv) ? model.misread(conv) : [];
+  const misread = model.mayCountLost(conv) ? model.misread(conv) : [];
   expect("wrong badge", !misread.length, `${misread.map(({ body }) => body)} after a restore`);
   const stored = new Set(model.order.database.messages.flatMap(({ mid, erased }) => (erased ? [] : mid)));
   const isMentioned = counted.some(({ mid, client }) => client?.mentions && stored.has(mid));
