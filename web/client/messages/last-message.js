@@ -1,7 +1,7 @@
 // Last message: derives the part of a summary that the list shows from the stored rows, as a view derives its messages.
 
 import { latestVersion } from "../model/projection.js";
-import { END, byOrder, endOf, isContent, placeOf } from "../model/row.js";
+import { END, byOrder, endOf, isContent, placeOf, shownTtlOf } from "../model/row.js";
 import { LAST, readRows } from "./tables.js";
 
 /** @import { Row } from "../model/row.js" */
@@ -23,7 +23,7 @@ const PAGE = 200;
 export async function deriveLast(summary, { data, changes, deletions, me }, now = 0) {
   const { conv } = summary;
   // No write follows at the end of an erased message, so it leaves the list at once.
-  const remains = (/** @type {Row} */ row) => isContent(row) && !(row.erased ? row.ttl_s : endOf(row) <= now);
+  const remains = (/** @type {Row} */ row) => isContent(row) && !(row.erased ? shownTtlOf(row) : endOf(row) <= now);
   const isGone = (/** @type {string} */ place) => !!summary.gone && summary.gone[0] < place && place <= summary.gone[1];
   if (changes.some(({ table, key, row }) => table === "messages" && row && remains(row) && isGone(key[1])))
     summary.gone = undefined;

@@ -53,6 +53,10 @@ export function takeTimer(summary, timer, isFromLog) {
   return isNewer && timer.ttl_s !== (old?.ttl_s ?? 0);
 }
 
+/** Gives an erased message the timer of its time. Nodes do not tell whether it has disappeared or was deleted. @param {Summary} summary @param {Row} row @returns {Row} */
+export const withAssumedTtl = ({ timer }, row) =>
+  timer?.ttl_s && timer.at <= row.at ? { ...row, assumedTtl: timer.ttl_s } : row;
+
 /** Records that the sender of a message may lack the timer. @param {Summary} summary @param {Row} row */
 export function compareWithTimer(summary, { ttl_s = 0, at, erased }) {
   const { timer, missedAt = 0 } = summary;

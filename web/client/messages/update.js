@@ -27,7 +27,7 @@ import { addGaps, fillGaps, followEarlyPages, followHistory, gapsOf, hasAllMessa
 import { endNodeCount, noteGone, noteLoaded } from "./node-count.js";
 import { withoutReleasedCounts } from "./released-counts.js";
 import { RowChanges, isEqual } from "./row-changes.js";
-import { compareWithTimer, takeSaved, takeState, takeTimer } from "./settings.js";
+import { compareWithTimer, takeSaved, takeState, takeTimer, withAssumedTtl } from "./settings.js";
 import { purgeChange } from "./tables.js";
 
 /** @import { Conv, Events } from "../rookery.js" */
@@ -339,7 +339,8 @@ export class Update {
   /** @param {Row} incoming @param {Source} source */
   #message(incoming, source) {
     const { summary } = this.#changing(incoming.conv);
-    const { old, row } = this.#rows.mergeMessage(incoming);
+    const isEmpty = incoming.erased && !this.#rows.find(incoming.conv, incoming.mid ?? "");
+    const { old, row } = this.#rows.mergeMessage(isEmpty ? withAssumedTtl(summary, incoming) : incoming);
     const hasMoved = this.#follow(old, row);
     if (row.erased) noteGone(summary, this.#me, row);
     // The purge needs the row to find the file and the encryption's copy.

@@ -19,6 +19,7 @@ import {
   isValidEdit,
   keyOf,
   sharedBy,
+  shownTtlOf,
 } from "./row.js";
 import { timerIn } from "./timer.js";
 import { covers, erasureOf } from "./withdrawal.js";
@@ -127,7 +128,8 @@ export function latestVersion(row, relations) {
  * @returns {Message}
  */
 export function project(row, relations, context) {
-  const { conv, from, at, mid, refusal, ttl_s } = row;
+  const { conv, from, at, mid, refusal } = row;
+  const ttl_s = shownTtlOf(row);
   const change = row.change ?? timerChangeOf(row);
   // The time of an unsent message has not begun.
   const start = row.seq === UNSENT ? Math.max(at, Date.now()) : at + (context.clockAhead ?? 0);

@@ -34,6 +34,7 @@ export { parse } from "./content-parser.js";
  * @property {number} [progress] Uploaded part of a file, 0 to 1. The message is sent after the upload.
  * @property {Record<string, any>} [client]
  * @property {number} [ttl_s]
+ * @property {number} [assumedTtl] Timer of the conversation for a message that has arrived erased, and so without `ttl_s`.
  * @property {boolean} [urgent]
  * @property {boolean} [erased]
  * @property {boolean} [edited]
@@ -132,8 +133,11 @@ export const isErasable = ({ kind, change }) => kind !== TIMER && !change;
 /** Returns the cluster's time at which a message disappears, or infinity. @param {Pick<Row, "at" | "ttl_s" | "kind" | "change">} row */
 export const endOf = (row) => (row.ttl_s && isErasable(row) ? row.at + row.ttl_s * 1_000 : Infinity);
 
+/** Returns the seconds for which a message is shown. Storage and backups go by `ttl_s` alone. @param {Row} row */
+export const shownTtlOf = ({ ttl_s, assumedTtl }) => ttl_s ?? assumedTtl;
+
 /** Returns a message without its content. By `ttl_s`, a message that has disappeared differs from a deleted one. @param {Row} row @returns {Row} */
-export const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) => ({
+export const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s, assumedTtl }) => ({
   conv,
   mid,
   n,
@@ -144,6 +148,7 @@ export const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) 
   cid,
   key,
   ttl_s,
+  ...(assumedTtl && { assumedTtl }),
   erased: true,
 });
 

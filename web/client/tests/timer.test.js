@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
+import { shownTtlOf } from "../model/row.js";
 import { memoryStore, sendOnce } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 import { storedMessages } from "./stored-messages.js";
@@ -43,6 +44,20 @@ test("changes converge in any order of arrival", async () => {
         [5, 2],
       ],
     );
+});
+
+test("a message that has disappeared before its delivery is not shown as deleted", async () => {
+  const { messages, receive } = storedMessages();
+  // A node delivers it without `ttl_s`.
+  const erased = (/** @type {number} */ at) => change("bob", at, {}, { seq: at, kind: undefined, erased: true });
+  const ends = async () => (await messages.before("u:bob", 9)).filter((row) => row.erased).map(shownTtlOf);
+  await receive(erased(1));
+  assert.equal(messages.summary("u:bob").last?.at, 1);
+  await receive(change("bob", 2, {}, { seq: 2, kind: "text", body: "left" }));
+  await receive(change("bob", 3, { ttl_s: 60 }, { seq: 3 }), erased(4));
+  assert.equal(messages.summary("u:bob").last?.body, "left");
+  await receive(change("bob", 5, { ttl_s: 0 }, { seq: 5 }), erased(6), erased(4));
+  assert.deepEqual(await ends(), [undefined, 60, undefined]);
 });
 
 test("a repetition has a line only if it changes the setting, and cannot claim the future", async () => {

@@ -90,8 +90,8 @@ export const PLANTED_BUGS = {
   },
   "erased text stored": {
     file: "client/model/row.js",
-    from: "export const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) => ({",
-    to: "export const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s, body }) => ({ body,",
+    from: "ttl_s, assumedTtl }) => ({",
+    to: "ttl_s, assumedTtl, body }) => ({ body,",
     steps: [step(1, ANN, "erase", DIRECT)],
   },
   "silent erasure": {

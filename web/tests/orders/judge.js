@@ -78,9 +78,10 @@ class Model {
     return inOrder(this.node.messages.filter((row) => row.conv === conv && !isSilent(row) && !this.isDeleted(row)));
   }
 
-  /** Returns the message that the list shows. */
+  /** Returns the message that the list shows. Only its row tells whether the device knew the timer of an erased one. */
   last(conv) {
-    return this.messages(conv).findLast(({ mid, ttl_s }) => !(ttl_s && this.node.isErased(mid)));
+    const timed = new Set(this.order.database.messages.flatMap((row) => (row.ttl_s || row.assumedTtl ? row.mid : [])));
+    return this.messages(conv).findLast(({ mid }) => !(timed.has(mid) && this.node.isErased(mid)));
   }
 
   /** Whether a tab is of the last release, whose list keeps a message that has disappeared. */

@@ -18,7 +18,7 @@ export const isSilent = ({ kind }) => kind[0] === ".";
 
 /** Returns a message as a node delivers it. */
 function wireOf({ conv, mid, seq, at, from, cid, ttl_s, kind, body, reply_to, client }, isErased) {
-  return { conv, mid, seq, at, from, cid, ttl_s, ...(isErased ? { erased: true } : { kind, body, reply_to, client }) };
+  return { conv, mid, seq, at, from, cid, ...(isErased ? { erased: true } : { kind, body, reply_to, client, ttl_s }) };
 }
 
 export class Node {
@@ -108,6 +108,8 @@ export class Node {
   restore(length) {
     this.lost.push(...this.log.splice(length));
     this.epoch = `${this.epoch}0`;
+    // No new message has both the number and the millisecond of a lost one.
+    this.#scheduler.now++;
     this.disconnect();
   }
 
