@@ -14,6 +14,7 @@ export { blobUrl } from "./media/blob-url.js";
 export { AREA_MAX, SIDE_MAX, drawPicture, isCanvasTrue } from "./media/canvas.js";
 export { loadFiles, loadSend } from "./media/loaders.js";
 export { mediaEvent } from "./media/media-event.js";
+export { isPhotoOrVideo } from "./media/metadata/detection.js";
 export { editListsOf, hasCutPart, hidesPart } from "./media/metadata/edit-lists.js";
 export { withoutMetadata } from "./media/metadata/removal.js";
 export { prepareFile, thumbOf } from "./media/prepare.js";

@@ -288,7 +288,7 @@ export class ComposeBox extends LiveElement {
    * Shows files with a field for captions, and sends them.
    *
    * @param {readonly File[]} files
-   * @param {boolean} [original] Whether to send pictures unchanged.
+   * @param {boolean} [original] Whether photos and videos keep their quality.
    */
   async attach(files, original) {
     if (!files.length || !this.isOpen) return;

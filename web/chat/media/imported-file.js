@@ -1,9 +1,10 @@
 // Imported file: keeps its quality, but loses its location and its cut scenes, because later members of the group receive it.
 
-import { prepareFile, visualTypeOf, withoutMetadata } from "../../client/internal.js";
+import { prepareFile } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { ask } from "../ui/sheet.js";
 import { compressedVideo } from "./compressed-video.js";
+import { withoutLocation } from "./lossless-file.js";
 import { allowsSending } from "./sending-questions.js";
 
 /**
@@ -18,8 +19,11 @@ export async function prepareImportedFile(file, signal) {
     signal.throwIfAborted();
     return (await allowsSending([{ name: file.name, hasCutPart: video.hasCutPart }])) ? video : undefined;
   }
-  const clean = visualTypeOf(file) && (await withoutMetadata(file));
-  return clean ? { ...prepared, file: clean, name: file.name } : prepared;
+  const lossless = await withoutLocation(file);
+  // A photo in another format has no location if the browser could convert it.
+  const isConverted = prepared.file !== file && !prepared.mayHaveLocation;
+  if (!lossless || (lossless.mayHaveLocation && isConverted)) return prepared;
+  return { ...prepared, ...lossless, name: file.name };
 }
 
 /** Asks about all files whose location cannot be removed. Empty if the user cancels. @param {string} name The first one. */

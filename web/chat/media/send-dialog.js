@@ -7,6 +7,7 @@ import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { withoutLocation } from "./lossless-file.js";
 import { extensionOf, onUnplayable, sizeOf } from "./media-files.js";
 import { membersOf, mentionSource, mentionsIn } from "../messages/mention-list.js";
 import { withUserNames } from "../messages/mention-names.js";
@@ -15,6 +16,7 @@ import { pdfThumbOf } from "./pdf-thumb.js";
 import { previewOf, sizeOfPhoto } from "./photo-preview.js";
 import { questionOf } from "../messages/file-questions.js";
 import { untilQueued } from "./queued-file.js";
+import { allowsSending } from "./sending-questions.js";
 import { toast, toastError } from "../ui/toast.js";
 import { t, tNodes } from "../i18n/translation.js";
 
@@ -32,6 +34,8 @@ import { t, tNodes } from "../i18n/translation.js";
  * @property {AbortController} released Ends the work on the previews of `file`.
  * @property {HTMLElement} tile Small preview.
  * @property {string} [thumb] First page of a PDF file.
+ * @property {ReturnType<typeof withoutLocation>} [lossless] A file that is not converted, without its location.
+ * @property {boolean} [isVisual] Whether `lossless` has found a photo or video.
  * @property {number} [limit] Size limit that the file exceeds, in bytes.
  */
 
@@ -46,7 +50,7 @@ const STAGE_SIDE = 1_400;
 /**
  * @param {Element} from The input of the conversation.
  * @param {{ context: Context, files: readonly File[], original?: boolean, text?: string, replyTo?: Message, done: () => void,
- *   keep: (captions: string) => void, announce: (text: string) => void }} options `original` sends pictures unchanged.
+ *   keep: (captions: string) => void, announce: (text: string) => void }} options `original` keeps the quality of photos and videos.
  *   `text` is the first caption. `done` is called when the files are sent. `keep` stores the unsent captions as the draft.
  *   `announce` tells screen readers a text.
  */
@@ -66,6 +70,8 @@ export function openSendFiles(from, { context, files, original = false, text = "
   const title = el("h2");
   const stage = el("div", { class: "send-stage" });
   const note = el("p", { class: "send-note", role: "status" });
+  const keepsLocation = el("input", { type: "checkbox", class: "pick" });
+  const locationRow = el("label", { class: "send-location" }, keepsLocation, t("Keep location and camera data"));
   const submit = el("button", { class: "send", "aria-label": t("Send") }, icon("send"));
   const strip = el("ul", { class: "send-strip", "aria-label": t("Files") });
   const caption = new TextField({
@@ -121,7 +127,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
       class: "send-foot",
       onsubmit: (/** @type {Event} */ event) => {
         event.preventDefault();
-        if (dialog.open && !submit.disabled) send();
+        if (dialog.open && !dialog.inert && !submit.disabled) confirmAndSend().catch(toastError);
       },
     },
     caption.completions.element,
@@ -144,6 +150,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
       quality,
     ),
     stage,
+    locationRow,
     note,
     strip,
     form,
@@ -175,10 +182,23 @@ export function openSendFiles(from, { context, files, original = false, text = "
       const item = { source: file, caption: items.length ? "" : text, ...contentOf(file) };
       items.push(item);
       if (extensionOf(file) === "PDF") void addPage(item);
+      if (original || !visualTypeOf(file)) void removeLocation(item);
       checkSize(item).catch((error) => console.warn("cannot check the size of a file:", error));
       chosen ??= item;
     }
     show();
+  }
+
+  /** Starts before *Send*, because a long video takes a while. @param {Item} item */
+  async function removeLocation(item) {
+    const { file } = item;
+    item.lossless = withoutLocation(file).catch((error) => {
+      console.warn("cannot remove the location of a file:", error);
+      // The row of any other file shows that it cannot be read.
+      return visualTypeOf(file) ? { file, mayHaveLocation: true } : undefined;
+    });
+    item.isVisual = !!(await item.lossless);
+    if (item.isVisual && items.includes(item)) locationRow.hidden = false;
   }
 
   /** Sending does not wait for this check, because the upload repeats it. @param {Item} item */
@@ -251,9 +271,8 @@ export function openSendFiles(from, { context, files, original = false, text = "
     const oversized = items.find(({ limit }) => limit);
     submit.disabled = isEditing || !!oversized;
     note.classList.toggle("refused", !!oversized);
-    const isUnchanged = original && (photos || videos);
-    if (oversized) note.replaceChildren(...refusalOf(oversized));
-    else note.textContent = isUnchanged ? t("Files are sent unchanged, with any location that they contain.") : "";
+    note.replaceChildren(...(oversized ? refusalOf(oversized) : []));
+    locationRow.hidden = !items.some(({ isVisual }) => isVisual);
     if (chosen && chosen.file !== staged?.file) showLarge(chosen);
     caption.value = chosen?.caption ?? "";
     strip.replaceChildren(
@@ -293,14 +312,26 @@ export function openSendFiles(from, { context, files, original = false, text = "
     );
   }
 
-  function send() {
+  /** The outbox sends the quality `original` without a question, so the dialog asks about those files. */
+  async function confirmAndSend() {
+    // The files and the checkbox must not change during the wait.
+    dialog.inert = true;
+    const found = await Promise.all(items.map(({ lossless }) => (keepsLocation.checked ? undefined : lossless)));
+    dialog.inert = false;
+    const located = found.flatMap((each) => (each?.mayHaveLocation ? { ...each, name: each.file.name } : []));
+    if (!dialog.open || !(await allowsSending(located)) || !dialog.open) return;
+    send(items.map((item, index) => ({ ...item, file: found[index]?.file ?? item.file })));
+  }
+
+  /** @param {readonly Item[]} confirmed */
+  function send(confirmed) {
     const talk = /** @type {Talk} */ (context.talk);
     const ttl = disappearing(talk);
-    const album = items.length > 1 ? crypto.getRandomValues(new Uint32Array(2)).join("-") : undefined;
+    const album = confirmed.length > 1 ? crypto.getRandomValues(new Uint32Array(2)).join("-") : undefined;
     done();
     keepCaptions([]);
     dialog.close();
-    for (const [index, { file, size, thumb, caption: written }] of items.entries()) {
+    for (const [index, { file, size, thumb, caption: written }] of confirmed.entries()) {
       const words = withUserNames(membersOf(talk), written.trim());
       const mentions = mentionsIn(talk, words);
       const type = visualTypeOf(file);

@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import * as bunny from "mediabunny";
+import { withoutLocation } from "../../chat/media/lossless-file.js";
 import { compressVideo } from "../../chat/media/video-compression.js";
 import { planVideo } from "../../chat/media/video-plan.js";
 import { withoutMetadata } from "../../client/media/metadata/removal.js";
@@ -124,6 +125,48 @@ test("files of cameras without a media type are reported, too", async () => {
     new File(["G".repeat(376)], "C.MTS"),
   ])
     assert.equal((await prepareFile(file)).mayHaveLocation, true, file.name);
+});
+
+/** A file under names and media types that hide its format. */
+const misnamed = (bytes) =>
+  [["a"], ["a.bin", "application/octet-stream"], ["a.pdf", "application/pdf"], ["a.m4a", "audio/mp4"]].map(
+    ([name, type]) => new File([bytes], name, { type }),
+  );
+
+test("a photo or video sent as a file loses its location or is reported, whatever its name and type say", async () => {
+  const jpeg = asMotionPhoto(join("\xff\xd8\xff\xd9"));
+  for (const bytes of [jpeg, HEIC.buffer, CLIP.buffer, await write(new bunny.MkvOutputFormat())])
+    for (const given of misnamed(bytes)) {
+      const { file, mayHaveLocation } = await withoutLocation(given);
+      assert.deepEqual([file.name, file.type, mayHaveLocation], [given.name, given.type, undefined]);
+      assert.deepEqual(await bytesOf(file), await cleaned(bytes));
+    }
+  const stream = `\0\0\0\0${"G".padEnd(188, "\0")}`.repeat(4);
+  for (const bytes of [AVI.buffer, "II*\0", "\0\0\0\fJXL ", stream, CLIP.buffer.subarray(0, -1)])
+    for (const file of misnamed(bytes)) assert.deepEqual(await withoutLocation(file), { file, mayHaveLocation: true });
+  assert.ok((await withoutLocation(new File(["\0unknown"], "a.nef"))).mayHaveLocation);
+});
+
+test("sound, text and other files are not taken for photos or videos", async () => {
+  const mkv = await write(new bunny.MkvOutputFormat());
+  for (const file of [
+    new File([join(CLIP.buffer.toString("latin1").replaceAll("vide", "soun"))], "song.m4a"),
+    new File([join(mkv.toString("latin1").replace("V_MPEG4", "A_MPEG4"))], "song.mka"),
+    new File(["The wide sea"], "poem.txt"),
+    new File(["export {};"], "index.ts", { type: "video/mp2t" }),
+    new File(["PK\x03\x04\0"], "a.zip"),
+  ])
+    assert.equal(await withoutLocation(file), undefined, file.name);
+});
+
+test("a large video loses its location without being read", async (t) => {
+  const frames = 2 ** 24;
+  const cluster = join("\x1f\x43\xb6\x75\x11\0\0\0");
+  const video = new File([await write(new bunny.MkvOutputFormat()), cluster, new Uint8Array(frames)], "a.mkv");
+  const { mock } = t.mock.method(Blob.prototype, "arrayBuffer");
+  const { file, mayHaveLocation } = await withoutLocation(video);
+  assert.deepEqual([file.size, mayHaveLocation], [video.size, undefined]);
+  assert.ok(mock.calls.reduce((sum, call) => sum + call.this.size, 0) < frames / 100);
 });
 
 test("a file that is cut off anywhere never passes with its location", async () => {

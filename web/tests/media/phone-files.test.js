@@ -60,6 +60,29 @@ async function largeVideo(page) {
   return { name: "large.mkv", mimeType: "video/x-matroska", buffer: Buffer.from(output.target.buffer), hasH264 };
 }
 
+async function sendAsFiles(ann, bob) {
+  const fileOf = (name, { buffer }) => ({ name, mimeType: "application/octet-stream", buffer });
+  const received = (name) => save(messages(bob).locator("media-box", { hasText: name }));
+  const still = await photo(ann, "green");
+  const located = { buffer: asMotionPhoto(still.buffer) };
+  const dialog = await attach(ann, "File", [fileOf("clean.jpg", located), fileOf("asked.bin", AVI)]);
+  await press(dialog, "Send");
+  const question = ann.getByRole("dialog", { name: "Send with location?" });
+  await becomes(() => question.getByRole("listitem").allTextContents(), ["asked.bin"]);
+  await press(question, "Cancel");
+  await checkAccessibility(ann, "files with a location");
+  await press(dialog, "Send");
+  await press(question, "Send anyway");
+  const clean = await received("clean.jpg");
+  assert.ok(!clean.includes(PLACE) && clean.includes(still.buffer.subarray(2)));
+  assert.deepEqual(await received("asked.bin"), AVI.buffer);
+
+  await attach(ann, "File", [fileOf("kept.bin", located), fileOf("old.bin", AVI)]);
+  await dialog.getByLabel("Keep location and camera data").check();
+  await press(dialog, "Send");
+  assert.deepEqual(await received("kept.bin"), located.buffer);
+}
+
 async function sendStory(ann, bob, { hasH264, ...video }) {
   await press(ann, "New chat");
   await ann.getByRole("dialog").getByRole("button", { name: "New story" }).click();
@@ -158,6 +181,7 @@ browserTest("files of phones arrive readable and without their location, or the 
   await send({ name: "damaged.jpg", mimeType: "image/jpeg", buffer: asMotionPhoto(Buffer.from("ffd8ffd9", "hex")) });
   assert.ok(!(await save(bob.locator("media-picture", { hasText: "cannot be shown" }))).includes(PLACE));
 
+  await sendAsFiles(ann, bob);
   await sendStory(ann, bob, large);
   await importFiles(ann);
 });
