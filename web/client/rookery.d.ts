@@ -490,6 +490,8 @@ export interface Message extends Readonly<ContentFields> {
     readonly unencrypted?: boolean;
   }[];
   readonly edited: boolean;
+  /** Set while no node has accepted this device's edit. `state` stays that of the message. */
+  readonly editWaits?: boolean;
   /** Whether the message was deleted for everyone, or has disappeared. */
   readonly erased: boolean;
   /** State of this device's `Talk.erase`. While it is `waiting`, the message is `erased` only here. `refused` lasts for up to 30 days. */

@@ -8,7 +8,7 @@ import { bdi, el, LiveElement, updateChildren } from "../ui/element.js";
 import { shortTime } from "../ui/dates.js";
 import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
 import { authorOf } from "../messages/message-text.js";
-import { labelled, TICKS } from "../messages/message-row.js";
+import { labelled, tickOf } from "../messages/message-row.js";
 import { importedName, namesakesOf, needsUserName, shortName } from "../ui/names.js";
 import { cleanName } from "../ui/namesakes.js";
 
@@ -178,12 +178,9 @@ export class TalkRow extends LiveElement {
       text.append(el("span", {}, ...nodes));
     } else if (last) {
       const author = authorOf(last);
-      if (author === me && last.state !== "received" && !last.erased) {
-        const [name, label] = TICKS[last.state];
-        const tick = labelled(name, label);
-        tick.classList.add(last.state);
-        text.append(tick);
-      } else if (group && !last.change)
+      const tick = author === me && tickOf(last);
+      if (tick) text.append(tick);
+      else if (group && !last.change)
         text.append(el("span", {}, ...authorPrefix(author === me ? t("You") : nameOf(author))));
       text.append(el("bdi", {}, ...previewNodes(last, nameOf, me)));
     } else text.append(t("No messages yet"));

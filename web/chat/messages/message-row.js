@@ -457,7 +457,7 @@ function hasSameContent(a, b) {
 function withoutMarks(message) {
   // The buttons of other kinds act on their message, which needs its id for that.
   const mid = message.kind === "text" ? undefined : message.mid;
-  return { ...message, mid, state: 0, at: 0, expiresAt: 0, progress: 0, gapAfter: 0 };
+  return { ...message, mid, state: 0, editWaits: 0, at: 0, expiresAt: 0, progress: 0, gapAfter: 0 };
 }
 
 /** Returns the picture beside the last message of a block, or its empty place. @param {Shown} shown */
@@ -501,13 +501,19 @@ function metaNode(message, timed, unencrypted = isUnencrypted(message)) {
   if (message.expiresAt && !message.erased) meta.append(labelled("timer", t("Disappears")));
   if (message.edited && !message.erased) meta.append(t("edited"), " ");
   meta.append(el("time", { text: clockTime(message.at), title: exactTime(message.at) }));
-  if (message.state !== "received" && !message.erased) {
-    const [name, label] = TICKS[message.state];
-    const tick = labelled(name, label);
-    tick.classList.add(message.state);
-    meta.append(tick);
-  }
+  const tick = tickOf(message);
+  if (tick) meta.append(tick);
   return meta;
+}
+
+/** Returns the check marks of an own message, or the clock while it or its edit waits. @param {Message} message */
+export function tickOf({ state, erased, editWaits }) {
+  if (state === "received" || erased) return undefined;
+  const shown = editWaits ? "waiting" : state;
+  const [name, label] = TICKS[shown];
+  const tick = labelled(name, label);
+  tick.classList.add(shown);
+  return tick;
 }
 
 /**

@@ -169,6 +169,7 @@ export function project(row, relations, context) {
       }),
     ),
     edited: !!edited,
+    ...(sorted.some((relation) => relation.kind === ".edit" && relation.seq === UNSENT) && { editWaits: true }),
     erased,
     ...(erasure && !erasure.settledAt && { erasure: "waiting" }),
     ...(erasure?.refusal && { erasure: "refused" }),

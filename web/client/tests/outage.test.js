@@ -105,6 +105,15 @@ test("an erasure shows that it waits, hides the pin, and outlasts a restart", { 
   await ann.shows(conv, ({ erased, erasure }) => erased && !erasure);
 });
 
+test("an edit shows that it waits", { skip }, async (t) => {
+  const { ann, conv, message } = await scene(t);
+  await ann.cut();
+  void ann.chat.talk(conv).edit(message, "reworded");
+  await ann.shows(conv, ({ body, editWaits }) => body === "reworded" && editWaits);
+  await ann.connect();
+  await ann.shows(conv, ({ body, editWaits }) => body === "reworded" && !editWaits);
+});
+
 test("`erase` ends with the answer of a node, and a refused message returns with a mark", { skip }, async (t) => {
   const { ann, group, conv, message } = await scene(t, "bob");
   const undone = new Promise((resolve) => ann.chat.on("undone", (...given) => resolve(given)));
