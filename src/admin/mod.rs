@@ -93,7 +93,6 @@ pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 pub use rollback::RenewalView;
 pub(crate) use rollback::Rollback;
-pub(crate) use safety::admission_warning;
 pub use safety::{DomainView, LossView, record_type, warnings};
 pub(crate) use safety::{outdated_address, proxy_warning, relay_warning};
 pub(crate) use scrub::routes as scrub_routes;

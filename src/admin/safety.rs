@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 use super::cluster_problems::{leaderless, needed};
 use super::view::{ClusterView, MissingView, NodeState, NodeView, Part};
-use crate::config::{Auth, Node, host_of_url};
+use crate::config::{Node, host_of_url};
 
 /// DNS records of the name of the server, as the answering node finds them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -191,15 +191,6 @@ pub(crate) fn proxy_warning(url: &str, hairpin: &Path) -> MissingView {
         hairpin.display()
     );
     MissingView::new(Part::Settings, &[], text, action)
-}
-
-/// Returns a warning if single sign-on opens a closed server.
-#[must_use]
-pub(crate) fn admission_warning(auth: &Auth) -> Option<MissingView> {
-    let text = "everybody who can sign in at the identity provider gets an account";
-    let action = "choose these people in [auth.issuer.admit], or set `everybody = true` there";
-    auth.lacks_admission()
-        .then(|| MissingView::new(Part::Settings, &[], text.to_owned(), action.to_owned()))
 }
 
 /// Returns a warning if clients cannot reach the relay of a node.

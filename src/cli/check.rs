@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::admin::cluster_view::{self, ViewError};
 use super::admin::http::RequestError;
-use super::installation::config_file;
+use super::installation::{config_file, open_issuer};
 use super::output::plural;
 use super::{Failure, Outcome, say};
 
@@ -28,6 +28,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// Prints warnings and a summary of the configuration, or fails with its errors.
 pub(crate) async fn run(path: &Path, json: bool) -> Outcome {
     let config = config_file::load(path)?;
+    open_issuer::refuse(&config, path)?;
     // Reads the key file of the issuer, as the start of a node does.
     if let Err(refused) = Tokens::of(&config) {
         return Err(Failure::configuration(format!("{}: {refused}", path.display())));

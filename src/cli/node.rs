@@ -12,7 +12,7 @@ use rookery::node::{Control, NodeError};
 use rookery::{audit, log_queue, pages};
 use tokio::sync::mpsc;
 
-use super::installation::{config_file, data_mark, last_error};
+use super::installation::{config_file, data_mark, last_error, open_issuer};
 use super::{Failure, Outcome, signals};
 use log::Log;
 
@@ -36,6 +36,7 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
 }
 
 fn serve(config: Config, file: &Path, name: &str, log: Log, exit_with_stdin: bool) -> Outcome {
+    open_issuer::refuse(&config, file)?;
     data_mark::require_data(&config)?;
     let (_, own) = config.node(name).map_err(|error| Failure::configuration(error.to_string()))?;
     for warning in &config.warnings {

@@ -62,13 +62,6 @@ pub enum Inviters {
 }
 
 impl Auth {
-    /// Returns whether single sign-on gives accounts to all, although nothing says that this is meant.
-    #[must_use]
-    pub(crate) fn lacks_admission(&self) -> bool {
-        let admits_all = |issuer: &Issuer| issuer.client_id.is_some() && issuer.admit.is_none();
-        !self.open_registration && self.issuer.as_ref().is_some_and(admits_all)
-    }
-
     /// Returns the URL at which people open the pages of a node. Browsers refuse passkeys at an IP
     /// address, so the domain `localhost` replaces the loopback address.
     #[must_use]

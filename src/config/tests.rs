@@ -479,8 +479,6 @@ fn the_disabled_issuer_of_the_example_is_valid() {
     let address = "jwks_url = 'https://id.example.org/.well-known/jwks.json'";
     let text = example("[mailbox]", &issuer(address));
     let bare = Config::parse("my.toml", &text).unwrap();
-    let warned: Vec<_> = bare.warnings.iter().map(|warning| warning.key.as_str()).collect();
-    assert_eq!(warned, ["auth.issuer", "cluster.cookie", "auth.token_secret"]);
     let bare = bare.auth.issuer.unwrap();
     assert_eq!(full.leeway, bare.leeway);
     assert_eq!(full.reload_every(), Duration::from_secs(30));

@@ -396,7 +396,6 @@ impl StatusSource for View {
         view.missing = admin::missing(&view);
         self.add_domain(&map, &mut view);
         view.warnings.extend(admin::storage_warnings(&view));
-        view.warnings.extend(admin::admission_warning(&self.config.auth));
         view.warnings.extend(admin::relay_warning(&self.node));
         view.warnings.extend(self.rollback.warning());
         view.warnings.extend(self.backups.warning());

@@ -4,7 +4,7 @@ import { browserTest } from "./support/browser.js";
 import { IdentityProvider } from "./support/identity-provider.js";
 
 const provider = new IdentityProvider();
-const settings = `${await provider.listen()}admit = { invited = true, mail_domains = ["corp.example"] }\n`;
+const settings = await provider.listen('{ invited = true, mail_domains = ["corp.example"] }');
 
 browserTest(
   "a stranger is told to ask for an invitation, and joins its group with one",

@@ -6,6 +6,7 @@ pub(crate) mod data_mark;
 pub(crate) mod domain;
 pub(crate) mod last_error;
 pub(crate) mod mount;
+pub(crate) mod open_issuer;
 pub(crate) mod paths;
 pub(crate) mod peers;
 pub(crate) mod service;

@@ -39,11 +39,6 @@ pub(super) fn check(findings: &mut Findings, auth: &Auth) {
             admission(findings, admit);
         }
     }
-    if auth.lacks_admission() {
-        let what = "gives an account to everybody who can sign in at the provider, although \
-                    registration is closed; choose these people in [auth.issuer.admit]";
-        findings.unwise("auth.issuer.client_id", what);
-    }
 }
 
 /// Validates `auth.passkey_domain`, and checks that it covers the pages of all nodes.
@@ -145,11 +140,6 @@ fn issuer(findings: &mut Findings, issuer: &Issuer) {
         if name == Some("") {
             findings.wrong(key, "must not be empty; set a value or remove the line");
         }
-    }
-    if issuer.audience.is_none() && issuer.client_id.is_none() {
-        let what =
-            "has no audience, so tokens that the issuer made for other services are accepted, too";
-        findings.unwise("auth.issuer", what);
     }
 }
 

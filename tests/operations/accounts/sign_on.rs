@@ -81,7 +81,8 @@ impl Company {
             .route("/me", get(user_info));
         tokio::spawn(async move { axum::serve(listener, routes).await.unwrap() });
         let settings = format!(
-            "[auth.issuer]\nissuer = '{issuer}'\nclient_id = 'chat'\nclient_secret = '{CLIENT_SECRET}'"
+            "[auth.issuer]\nissuer = '{issuer}'\nclient_id = 'chat'\nclient_secret = '{CLIENT_SECRET}'\n\
+             admit.everybody = true"
         );
         let company = Self { cluster: Cluster::prepared(ROOKERY, 1, &settings), issuer, signer };
         company.run(edit).await;
@@ -96,10 +97,6 @@ impl Company {
     async fn restart(&self, edit: &str) {
         self.cluster.terminate("a").await;
         self.run(edit).await;
-    }
-
-    async fn status(&self) -> String {
-        commands::run(&self.cluster, &["status"]).await.2
     }
 
     async fn post(&self, step: &str, body: Value) -> Answer {
@@ -287,15 +284,12 @@ async fn wrong_codes_and_id_tokens_are_refused_logged_and_limited() {
 
 #[tokio::test]
 async fn only_chosen_people_get_an_account_and_earlier_ones_keep_theirs() {
-    const WARNING: &str = "[auth.issuer.admit]";
     let company = Company::start("auth.open_registration = false").await;
-    company.cluster.log_with("a", WARNING).await;
-    assert!(company.status().await.contains(WARNING));
     assert_eq!(company.user(named("s0", "early")).await, "early");
 
-    let rule = "{ invited = true, mail_domains = ['corp.test'], claims = { groups = ['chat'] } }";
+    let rule = "{ everybody = false, invited = true, mail_domains = ['corp.test'], \
+                claims = { groups = ['chat'] } }";
     company.restart(&format!("auth.open_registration = false\nauth.issuer.admit = {rule}")).await;
-    assert!(!company.status().await.contains(WARNING));
     assert_eq!(company.user(named("s0", "early")).await, "early");
     let mail =
         |is_verified| json!({"sub": "s1", "email": "ann@corp.test", "email_verified": is_verified});
@@ -362,8 +356,8 @@ async fn a_login_is_as_fresh_as_the_provider_says() {
 
 #[tokio::test]
 async fn the_log_names_the_claim_that_has_refused_a_user() {
-    let rule =
-        "[auth.issuer.admit]\nmail_domains = ['corp.test']\nclaims.realm_access.roles = ['chat']";
+    let rule = "[auth.issuer.admit]\neverybody = false\nmail_domains = ['corp.test']\n\
+                claims.realm_access.roles = ['chat']";
     let company = Company::start(rule).await;
     let claims = |role: &str| json!({"sub": role, "email": "e@corp.test", "realm_access": {"roles": [role]}});
     assert_eq!(company.log_in(claims("chat"), Value::Null).await.status, 200);

@@ -9,6 +9,7 @@ mod logging;
 mod machine;
 mod membership;
 mod monitoring;
+mod open_issuer;
 mod operator_page;
 mod published_secrets;
 mod rolling_restart;

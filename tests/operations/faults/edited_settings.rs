@@ -49,15 +49,15 @@ auth = { directory = true, all_known = true }
 auth = { invite = "users", passkey_domain = "localhost" }
 auth.token_days = 1
 auth.session_days = 1
-auth.issuer = { public_key = "DIR/key.pem" }
-auth = { own_tokens = false, issuer = { public_key = "DIR/key.pem" } }
+auth.issuer = { public_key = "DIR/key.pem", audience = "me" }
+auth = { own_tokens = false, issuer = { public_key = "DIR/key.pem", audience = "me" } }
 auth.issuer = { jwks = "DIR/keys.json", issuer = "me", audience = "me", user_claim = "name" }
-auth.issuer = { public_key = "DIR/key.pem", leeway_s = 600, reload_s = 1 }
-auth.issuer = { jwks_url = "http://127.0.0.1:SPARE/", name_claim = "nick", picture_claim = "icon" }
-auth.issuer = { issuer = "http://127.0.0.1:SPARE", client_id = "me", client_secret = "x", label = "Me" }
-auth.issuer = { public_key = "DIR/key.pem", session_hours = 1, user_name_claims = ["nick"] }
-auth.issuer = { public_key = "DIR/key.pem", admit = { everybody = true, invited = true } }
-auth.issuer = { public_key = "DIR/key.pem", admit = { mail_domains = ["example.org"], claims = { groups = ["chat"] } } }
+auth.issuer = { public_key = "DIR/key.pem", audience = "me", leeway_s = 600, reload_s = 1 }
+auth.issuer = { jwks_url = "http://127.0.0.1:SPARE/", audience = "me", name_claim = "nick", picture_claim = "icon" }
+auth.issuer = { issuer = "http://127.0.0.1:SPARE", client_id = "me", client_secret = "x", label = "Me", admit = { invited = true } }
+auth.issuer = { public_key = "DIR/key.pem", audience = "me", session_hours = 1, user_name_claims = ["nick"] }
+auth.issuer = { public_key = "DIR/key.pem", audience = "me", admit = { everybody = true, invited = true } }
+auth.issuer = { public_key = "DIR/key.pem", audience = "me", admit = { mail_domains = ["example.org"], claims = { groups = ["chat"] } } }
 admin.name = "Ann"
 admin.token = "another-token-for-tests-only"
 admin.audit_log = "DIR/audit.jsonl"

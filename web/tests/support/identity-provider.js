@@ -18,12 +18,12 @@ export class IdentityProvider {
   #server = createServer((request, response) => this.#answer(request, response));
   #provider;
 
-  /** Opens the port. Returns the settings for the cluster. */
-  async listen() {
+  /** Opens the port. Returns the settings for the cluster, with this rule for new accounts. */
+  async listen(admit = "{ everybody = true }") {
     await once(this.#server.listen(0, "127.0.0.1").unref(), "listening");
     this.url = `http://127.0.0.1:${this.#server.address().port}`;
     const settings = Object.entries({ issuer: this.url, label: "Corp", ...CLIENT });
-    return `[auth.issuer]\n${settings.map(([key, value]) => `${key} = "${value}"\n`).join("")}`;
+    return `[auth.issuer]\n${settings.map(([key, value]) => `${key} = "${value}"\n`).join("")}admit = ${admit}\n`;
   }
 
   /** Registers the chat at this address as a client. The provider is down until then. */

@@ -91,6 +91,21 @@ async function survivesBrokenProgram(internet, machine, old) {
   assert.ok(!existsSync(join(machine.root, "etc/systemd/system/rookery@.service.d/upgrade.conf")));
 }
 
+/** The previous release changes nothing while the new one refuses the configuration, and accepts the missing line. */
+async function namesMissingLine(machine, old) {
+  const config = await readFile(machine.config, "utf8");
+  const issuer = `https://${DOMAIN}`;
+  for (const settings of [`issuer = "${issuer}"\nclient_id = "chat"`, `jwks_url = "${issuer}/keys"`]) {
+    await writeFile(machine.config, `${config}\n[auth.issuer]\n${settings}\n`);
+    const refusal = await machine.rookery(2, "upgrade", program);
+    const [, line] = /nothing was changed.*add the line `(.*?)`/s.exec(refusal);
+    assert.equal(await versionOf(machine, installed(machine)), old);
+    await appendFile(machine.config, line);
+    await machine.rookery(0, "check");
+  }
+  await writeFile(machine.config, config);
+}
+
 /** Takes a step on each machine. Each names the next one. */
 async function onEach(machines, version, ...words) {
   for (const [index, machine] of machines.entries()) {
@@ -110,6 +125,7 @@ async function upgradeAndGoBack(internet) {
   await internet.copyRecords(await c.rookery(0, ...(await a.invite())));
   const [old, present] = await Promise.all([previous, program].map((path) => versionOf(a, path)));
   const [config, unit] = [await readFile(a.config, "utf8"), await backupUnit(a)];
+  await namesMissingLine(a, old);
   const traffic = await startTraffic(internet, machines);
   try {
     for (const machine of machines) machine.program = program;
