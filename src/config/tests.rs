@@ -102,7 +102,7 @@ fn the_committed_example_shows_exactly_the_defaults() {
     assert_eq!(config.cluster.shards, bare.cluster.shards);
     assert_eq!(config.cluster.replicas, bare.cluster.replicas);
     assert_eq!(config.nodes[0], bare.nodes[0]);
-    assert!(!bare.auth.open_registration);
+    assert!(!bare.auth.open_registration && !config.auth.open_registration);
     assert_eq!(bare.warnings, []);
     let set = Config::parse("short.toml", &short.replacen('\n', "\nreplicas=3\n", 1)).unwrap();
     let copies: Vec<_> = set.warnings.iter().map(|w| (w.key.as_str(), w.what.as_str())).collect();
@@ -176,7 +176,7 @@ fn wrong_types_are_refused() {
         );
     }
     check("#name = \"Ann\"", "name = \" \"", "admin.name", "1 to 64");
-    check("open_registration = true", "open_registration = 1", "auth.open_registration", "`1`");
+    check("open_registration = false", "open_registration = 1", "auth.open_registration", "`1`");
 }
 
 #[test]
@@ -522,11 +522,11 @@ fn a_cluster_without_a_way_to_log_in_is_refused() {
     check(own, "own_tokens = false", "auth.own_tokens", "no user could log in");
     let text = example(own, "own_tokens = false");
     let text = text.replace("[mailbox]", "[auth.issuer]\njwks = 'a'\naudience = 'b'\n[mailbox]");
-    let error = Config::parse("my.toml", &text).unwrap_err().to_string();
+    let open = text.replace("open_registration = false", "open_registration = true");
+    let error = Config::parse("my.toml", &open).unwrap_err().to_string();
     assert!(error.contains("auth.login: must be false if"), "{error}");
     assert!(error.contains("auth.open_registration: must be false if"), "{error}");
     let text = text.replace("login = true", "login = false");
-    let text = text.replace("open_registration = true", "open_registration = false");
     Config::parse("my.toml", &text).unwrap_or_else(|error| panic!("{error}"));
 }
 

@@ -28,9 +28,11 @@ for (const [language, [file, ...given], skip] of [
   ["Python", [PYTHON, join(EXAMPLES, "hello.py")], !PYTHON && "BOT_PYTHON is not set"],
 ]) {
   browserTest(
-    `the ${language} example receives its message`,
-    async ({ url }) =>
-      assert.match((await run(file, [...given, url])).stdout, RegExp(`received.*: hello from ${language}`)),
+    `the ${language} example receives its message, with a new and with an existing account`,
+    async ({ url }) => {
+      for (let attempt = 0; attempt < 2; attempt++)
+        assert.match((await run(file, [...given, url])).stdout, RegExp(`received.*: hello from ${language}`));
+    },
     { skip },
   );
 }

@@ -1,12 +1,10 @@
-// Tests of a newcomer's first commands: the README's client on `dev`, and the small examples on three nodes from the
-// root `cluster.toml`.
+// Tests of a newcomer's first commands: the README's client on `dev`, and three nodes from the root `cluster.toml`.
 
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
-import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -15,8 +13,6 @@ import { reservePorts } from "../client/tests/ports.js";
 import { becomes, eventually } from "./support/eventually.js";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-const HELLO = join(dirname(program), "examples/hello");
-const PYTHON = process.env.BOT_PYTHON;
 const run = promisify(execFile);
 
 describe("the README", { skip }, () => {
@@ -79,6 +75,8 @@ describe("the README", { skip }, () => {
     await eventually(async () => (await fetch(`${url}/readyz`)).ok);
     const page = await fetch(url);
     assert.deepEqual([page.status, new URL(page.url).pathname], [200, "/chat/"]);
+    assert.equal((await (await fetch(`${url}/v1/sign-in`)).json()).registration, false);
+    await prints("target/debug/rookery invite --config cluster.toml", [/\/chat\/#invite\//]);
   });
 
   test("registers a user on the cluster of `dev`, and sends a message over the socket", async (t) => {
@@ -91,16 +89,4 @@ describe("the README", { skip }, () => {
     // wscat waits only two seconds for answers, and a retry has the same effect.
     await prints(`token=${token}\n${send}`, output);
   });
-
-  for (const [language, command, lacks] of [
-    ["Rust", [HELLO], !existsSync(HELLO) && "run `cargo build --example hello`"],
-    ["Python", [PYTHON, join(ROOT, "examples/hello.py")], !PYTHON && "BOT_PYTHON is not set"],
-  ]) {
-    test(`links to a ${language} example that works with a new and an existing account`, { skip: lacks }, async () => {
-      for (let attempt = 0; attempt < 2; attempt++) {
-        const { stdout } = await run(command[0], [...command.slice(1), url]);
-        assert.match(stdout, new RegExp(`received.*: hello from ${language}`));
-      }
-    });
-  }
 });
