@@ -97,6 +97,12 @@ impl Configuration {
                  proxy\" in docs/operate/proxy.md"
             )));
         }
+        if options.behind_proxy && config.http.trusted_proxies.is_empty() {
+            return Err(Failure::configuration(format!(
+                "{file} trusts no proxy, so the node cannot tell its clients apart\n  to do: remove \
+                 the line `trusted_proxies = []`, restart the node, and repeat the command"
+            )));
+        }
         let node = &mut config.nodes[0];
         let chosen = layout.chosen_data.as_ref().map(|_| layout.data_of(&node.name));
         let stored = fs::canonicalize(&node.data).unwrap_or_else(|_| node.data.clone());
@@ -236,7 +242,7 @@ impl Configuration {
 }
 
 impl Front {
-    /// Takes the options, and else what the file has had. Removes the sections that do not fit.
+    /// Takes the options, and else what the file has had. Adapts the settings that do not fit.
     fn choose(file: &mut DocumentMut, options: &Options) -> Result<Self, Failure> {
         let had_proxy = !file.contains_key("acme") && !file.contains_key("tls");
         let asks_authority = options.acme_directory.is_some() || options.contact.is_some();
@@ -256,6 +262,11 @@ impl Front {
         }
         if is_proxy {
             file.retain(|section, _| !matches!(section, "acme" | "tls"));
+        }
+        // A saved list was chosen for the saved way of the clients.
+        let proxies = item(file, "http.trusted_proxies");
+        if is_proxy != had_proxy || proxies.is_none() {
+            *proxies = if is_proxy { Item::None } else { value(Array::new()) };
         }
         Ok(Self { listen, is_proxy })
     }

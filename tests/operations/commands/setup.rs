@@ -159,6 +159,20 @@ async fn a_server_behind_a_proxy_is_probed_and_restored() {
 }
 
 #[test]
+fn proxies_are_trusted_only_behind_a_proxy() {
+    const NO_PROXIES: &str = "trusted_proxies = []\n";
+    let (direct, proxied) = (Machine::new(), Machine::new());
+    proxied.setup_behind_proxy("chat.test");
+    assert!(!proxied.read("cluster.toml").contains("trusted_proxies"));
+    direct.setup("chat.test --dir .", 0, &[]);
+    assert!(direct.read("cluster.toml").contains(NO_PROXIES));
+
+    let moved = proxied.read("cluster.toml").replace("[http]\n", &format!("[http]\n{NO_PROXIES}"));
+    proxied.write("cluster.toml", &moved);
+    proxied.expect("setup chat.test --dir . --behind-proxy", 2, &["trusts no proxy"]);
+}
+
+#[test]
 fn a_relay_on_loopback_and_a_changed_mode_are_reported() {
     let machine = Machine::new();
     machine.setup("chat.test --dir .", 0, &[]);
