@@ -71,7 +71,7 @@ const BUGS = {
   "a disappeared message stays in the list": [
     "wrong last message",
     "messages/last-message.js",
-    "row.erased ? row.ttl_s :",
+    "row.erased ? shownTtlOf(row) :",
     "row.erased ? false :",
   ],
   "a purge needs no record": [
