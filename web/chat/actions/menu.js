@@ -1,7 +1,7 @@
 // Menu of one message: reactions, and the actions of the table.
 
 import { t } from "../i18n/translation.js";
-import { TICKS } from "../messages/message-row.js";
+import { shownStateOf, TICKS } from "../messages/message-row.js";
 import { followMessage } from "../messages/present-message.js";
 import { exactTime } from "../ui/dates.js";
 import { el } from "../ui/element.js";
@@ -22,7 +22,8 @@ const GAP = 8;
 export function openActionMenu(message, place, at) {
   const offers = offersOf([message], place);
   const last = offers.filter(({ name, danger }) => danger || name === "report");
-  const progress = message.state === "received" ? "" : ` · ${TICKS[message.state][1]}`;
+  const state = shownStateOf(message);
+  const progress = state ? ` · ${TICKS[state][1]}` : "";
   return openWhilePresent(message, place, at, [
     canReact(message, place) && quickReactions(message, place, at),
     ...offers.filter((offer) => !last.includes(offer)),

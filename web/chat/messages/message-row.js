@@ -97,7 +97,8 @@ export class MessageRow extends HTMLElement {
     const name = message.from === context.me ? t("You") : context.nameOf(message.from);
     const text = message.run ? runText(message.run) : preview(message, context.nameOf, context.me);
     const facts = [message.change ? text : t("{name}: {text}", { name, text }), exactTime(message.at)];
-    if (message.state !== "received") facts.push(TICKS[message.state][1]);
+    const progress = shownStateOf(message);
+    if (progress) facts.push(TICKS[progress][1]);
     if (isUnencrypted(message)) facts.push(t("not encrypted"));
     if (message.sharedBy) facts.push(t("Shared by {name}", { name: context.nameOf(message.sharedBy) }));
     this.ariaLabel = formatList(facts);
@@ -457,7 +458,7 @@ function hasSameContent(a, b) {
 function withoutMarks(message) {
   // The buttons of other kinds act on their message, which needs its id for that.
   const mid = message.kind === "text" ? undefined : message.mid;
-  return { ...message, mid, state: 0, editWaits: 0, at: 0, expiresAt: 0, progress: 0, gapAfter: 0 };
+  return { ...message, mid, state: 0, editWaits: undefined, at: 0, expiresAt: 0, progress: 0, gapAfter: 0 };
 }
 
 /** Returns the picture beside the last message of a block, or its empty place. @param {Shown} shown */
@@ -506,10 +507,14 @@ function metaNode(message, timed, unencrypted = isUnencrypted(message)) {
   return meta;
 }
 
-/** Returns the check marks of an own message, or the clock while it or its edit waits. @param {Message} message */
-export function tickOf({ state, erased, editWaits }) {
-  if (state === "received" || erased) return undefined;
-  const shown = editWaits ? "waiting" : state;
+/** Returns the progress of an own message, or of its edit while that waits. @param {Message} message */
+export const shownStateOf = ({ state, editWaits }) =>
+  state === "received" ? undefined : editWaits ? "waiting" : state;
+
+/** Returns the check marks or the clock of an own message. @param {Message} message */
+export function tickOf(message) {
+  const shown = shownStateOf(message);
+  if (!shown || message.erased) return undefined;
   const [name, label] = TICKS[shown];
   const tick = labelled(name, label);
   tick.classList.add(shown);
