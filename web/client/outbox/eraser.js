@@ -104,6 +104,8 @@ export class Eraser {
         this.#end(withdrawal);
         return this.#chat.share({ undone: { conv, fault: { code, ...TOO_LATE } } });
       }
+      // A restore has lost the message, so no event will erase its row.
+      if (mid) await this.#chat.messages.ingest([{ type: "erasure", conv, mid }], { signal: this.#signal });
     }
     this.#write(recordOf({ ...withdrawal, settledAt: Date.now() }));
   }

@@ -137,7 +137,7 @@ export class Node {
   /** Handles a frame of a device. */
   handle(socket, { id, op, d }) {
     const reply = (ok) => id && socket.deliver({ re: id, ok });
-    const refuse = () => socket.deliver({ re: id, err: { code: "forbidden", retry: false } });
+    const refuse = (code = "forbidden") => socket.deliver({ re: id, err: { code, retry: false } });
     if (op === "auth") return this.#login(socket, d.resume, reply);
     if (socket !== this.#socket) return;
     if (op === "send") {
@@ -151,6 +151,7 @@ export class Node {
       refuse();
     } else {
       const erased = op === "erase" && this.messages.find(({ mid }) => mid === d.mid);
+      if (op === "erase" && !erased) return refuse("not_found");
       if (erased) this.erase(erased);
       if (op === "ping") socket.deliver({ ev: "pong", d: { head: this.log.length } });
       if (op === "read") this.read(d.conv, d.seq);
