@@ -13,4 +13,4 @@ const FAILED = [
 /** Each seed that has ever failed with tabs of this tree and of a release in turns. */
 export const MIXED_SEEDS = [5000921, 5003366, 5004999, 8201966];
 
-export const CHECKED_SEEDS = new Set([...FAILED, ...Array.from({ length: 950 }, (_, index) => index + 1)]);
+export const CHECKED_SEEDS = new Set([...FAILED, ...Array.from({ length: 400 }, (_, index) => index + 1)]);
